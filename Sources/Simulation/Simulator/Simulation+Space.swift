@@ -146,8 +146,9 @@ extension Simulation {
     checkStateIsCovered(node, replica)
     let (disk, folder) = (nodes[node].disk, replica.engine.folder)
     guard hasFiniteDisks, disk.space(of: folder).free > Self.fullBytes else { return }
-    let bytes = ReserveSlot.allCases.compactMap {
-      try? disk.open(folder + "/" + $0.rawValue).size()
+    let names: [String] = (try? disk.names(in: folder)) ?? []
+    let bytes: UInt64 = names.filter { ReserveName.number(of: $0) != nil }.compactMap {
+      try? disk.open(folder + "/" + $0).size()
     }.reduce(0, +)
     if bytes < Self.fullBytes / 2 {
       oracle.fail("the reserve of n\(node + 1) has only \(bytes) bytes")

@@ -105,7 +105,7 @@ extension Simulation {
     if bytes > most + 64 {
       oracle.fail("the state of n\(node + 1) has \(bytes) bytes, but is taken for at most \(most)")
     }
-    let held: UInt64 = replica.engine.reserve.held[.checkpoint] ?? 0
+    let held: UInt64 = replica.engine.reserve.held.checkpoint
     if nodes[node].disk.space(of: replica.engine.folder).free > Self.fullBytes, !replica.plansAhead,
       held + replica.ledger.debt < 2 * bytes
     {

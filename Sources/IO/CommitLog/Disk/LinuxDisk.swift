@@ -79,20 +79,30 @@ package struct LinuxDisk: Disk {
   }
 
   package func link(_ path: String, to newPath: String) throws(CommitLogError) {
-    let code: Int32 = try naming(newPath) { Glibc.link(path, newPath) }
+    let code: Int32 = try naming(newPath, from: path) { Glibc.link(path, newPath) }
     guard code == 0 else { throw failure(path, "link", code) }
   }
 
   /// Makes a system call that adds the name `path`, and returns its `errno` or 0. If the folder needs another block for that on a
-  /// full disk, it gets those of the reserve.
-  private func naming(_ path: String, _ call: () -> Int32) throws(CommitLogError) -> Int32 {
+  /// full disk, it gets those of a small file of the reserve.
+  /// - Parameter old: the file that gets the name, if it exists.
+  private func naming(_ path: String, from old: String = "", _ call: () -> Int32)
+    throws(CommitLogError) -> Int32
+  {
     guard call() != 0 else { return 0 }
     let code: Int32 = errno
-    guard code == ENOSPC || code == EDQUOT, let slash = path.lastIndex(of: "/"),
-      unlink("\(path[...slash])\(ReserveSlot.names.rawValue)") == 0
-    else { return code }
+    guard code == ENOSPC || code == EDQUOT, let slash = path.lastIndex(of: "/") else { return code }
+    let folder: String = String(path[..<slash])
+    var spares: [(size: UInt64, path: String)] = []
+    for name in try names(in: folder) where ReserveName.number(of: name) ?? 0 > 0 {
+      let spare: String = folder + "/" + name
+      if spare != old, let size = try? open(spare).size(), size <= 32 << 10 {
+        spares.append((size, spare))
+      }
+    }
+    guard let spare = spares.max(by: <), unlink(spare.path) == 0 else { return code }
     // ext4 gives out freed blocks only after a commit of its journal.
-    try syncFolder(String(path[..<slash]))
+    try syncFolder(folder)
     return call() == 0 ? 0 : errno
   }
 
@@ -121,7 +131,7 @@ package struct LinuxDisk: Disk {
   }
 
   package func rename(_ path: String, to newPath: String) throws(CommitLogError) {
-    let code: Int32 = try naming(newPath) { Glibc.rename(path, newPath) }
+    let code: Int32 = try naming(newPath, from: path) { Glibc.rename(path, newPath) }
     guard code == 0 else { throw failure(path, "rename", code) }
   }
 

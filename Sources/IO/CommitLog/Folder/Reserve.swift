@@ -1,104 +1,172 @@
 import Synchronization
 
-/// What a file of the reserve is for.
-package enum ReserveSlot: String, CaseIterable, Sendable {
-  case checkpoint = "reserve"
-  /// The files `identity` and `meta`, and packs with next to no records.
-  case small = "reserve-small"
-  case pack = "reserve-pack"
-  /// The index and the store of a new segment.
-  case index = "reserve-index"
-  case entries = "reserve-entries"
-  /// Blocks for the folder itself, which a new name may need. `LinuxDisk` frees them.
-  case names = "reserve-names"
+/// The sizes that the files of a `Reserve` should have.
+package struct ReserveSizes: Sendable, Equatable {
+  /// For the store of a new segment.
+  package var entries: UInt64
+  /// For a checkpoint. It is one of `others`.
+  package private(set) var checkpoint: UInt64
+  /// The largest is first.
+  fileprivate var others: [UInt64]
+
+  package init(entries: UInt64 = 0, checkpoint: UInt64 = 0, others: [UInt64] = []) {
+    (self.entries, self.checkpoint) = (entries, checkpoint)
+    self.others = (others + [checkpoint]).filter { $0 > 0 }.sorted(by: >)
+  }
+
+  package var total: UInt64 { others.reduce(entries, +) }
+}
+
+/// The names of the reserve's files. Version 1.5 adopts all files with `prefix`, and this version all that begin with `reserve`.
+/// So a full disk keeps its reserve through an upgrade, and on the way back.
+package enum ReserveName {
+  private static let prefix: String = "reserve-freed-"
+  private static let suffix: String = ".zeros"
+
+  package static func isPart(_ name: String) -> Bool { name.hasPrefix("reserve") }
+  static func freed(_ number: Int) -> String { prefix + String(number) }
+  static func zeros(_ number: Int) -> String { freed(number) + suffix }
+
+  /// Nil unless it is a file of zeros.
+  package static func number(of name: String) -> Int? {
+    name.hasSuffix(suffix) ? Int(name.dropFirst(prefix.count).dropLast(suffix.count)) : nil
+  }
 }
 
 /// How many files were taken from the reserve, and how many of them became part of a segment.
 package typealias ReserveUses = (all: Int, forEntries: Int)
 
-/// Files of zeros that keep the disk space which freeing space needs (docs/disk-space.md). When the disk refuses a new file, one
-/// of these is renamed and overwritten instead. So its blocks are never free for another program to take.
+/// Numbered files of zeros that keep the disk space which freeing space needs (docs/disk-space.md). When the disk refuses a new
+/// file, the smallest of these that is large enough is renamed and overwritten instead. Removing one would not do: another
+/// program could take its blocks, and ext4 gives none out while root has used those that are kept for it.
 ///
-/// Invariant: a file with the name of a slot has only zeros, also after a power cut.
+/// The files differ only in size. The first is left to the log's entries, which take no other store, and one that holds a
+/// checkpoint is left to checkpoints. `refill` replaces what was taken: from the free space, or else with files that the log removes.
+///
+/// Invariant: a numbered file has only zeros, also after a power cut.
 package final class Reserve<D: Disk>: Sendable {
-  package typealias Sizes = [ReserveSlot: UInt64]
+  private typealias Spare = (number: Int, size: UInt64)
 
-  /// Begins the second name of a file that the log has removed.
-  private static var freedPrefix: String { "reserve-freed-" }
-  /// Every slot gets this much before any gets more: enough to commit a deletion.
+  private struct Files {
+    var sizes: [Int: UInt64] = [:]
+    var wanted: ReserveSizes = ReserveSizes()
+    /// The size of the next checkpoint, which may be much less than its file.
+    var checkpointBytes: UInt64 = 0
+
+    /// All but the first, the smallest first.
+    var pool: [Spare] {
+      sizes.filter { $0.key > 0 }.map { ($0.key, $0.value) }.sorted { ($0.1, $0.0) < ($1.1, $1.0) }
+    }
+
+    var forCheckpoint: Spare? {
+      pool.last { $0.size <= wanted.checkpoint && 2 * $0.size >= checkpointBytes }
+    }
+
+    var forOthers: [Spare] { pool.filter { $0.number != forCheckpoint?.number } }
+    /// An entry takes at least 96 bytes in a store, and 12 in its index.
+    var forIndex: Spare? { forOthers.last { $0.size <= wanted.entries / 8 } }
+
+    /// Each file with the size that it should have, the largest goal first. A missing file has the size 0, a surplus one the goal 0.
+    var goals: [(number: Int, size: UInt64, goal: UInt64)] {
+      var files: [Spare] = pool.reversed()
+      for number in 1... where sizes[number] == nil {
+        guard files.count < wanted.others.count else { break }
+        files.append((number, 0))
+      }
+      var all: [(number: Int, size: UInt64, goal: UInt64)] = zip(
+        files, wanted.others + files.map { _ in 0 }
+      ).map { ($0.number, $0.size, $1) }
+      all.insert((0, sizes[0] ?? 0, wanted.entries), at: all.count { $0.2 >= wanted.entries })
+      return all
+    }
+
+    var missing: UInt64 { goals.reduce(0) { $0 + $1.goal - min($1.goal, $1.size) } }
+  }
+
+  /// Every file gets this much before any gets more: enough to commit a deletion.
   private static var firstBytes: UInt64 { 16 << 10 }
   /// Smaller files are of no use.
   private static var leastBytes: UInt64 { 128 }
 
-  private static var forCleaning: [ReserveSlot] { [.small, .pack] }
-
   private let disk: D
   private let folder: String
   private let isEnabled: Bool
-  /// The sizes of the files. Held while they change; taken after the writer's lock.
-  private let sizes: Mutex<Sizes>
+  /// Held while the files change; taken after the writer's lock.
+  private let files: Mutex<Files> = Mutex(Files())
   private let lacksSpace: Atomic<Bool>
   private let uses = Atomic(0)
   private let usesForEntries: Atomic<Int> = Atomic(0)
-  /// The size of the removed file that becomes the one for packs when its last reader has closed it.
   private let awaited: Atomic<UInt64> = Atomic(0)
   private let total = Atomic<UInt64>(0)
 
   init(_ disk: D, in folder: String, isEnabled: Bool) {
     (self.disk, self.folder, self.isEnabled) = (disk, folder, isEnabled)
-    sizes = Mutex([:])
     lacksSpace = Atomic(isEnabled)
   }
 
-  /// As of the last `refill` or use.
-  package var held: Sizes { sizes.withLock { $0 } }
-  /// The sum of `held` after the last `refill`. Never waits for the disk.
-  package var bytes: UInt64 { total.load(ordering: .relaxed) }
-  /// The largest pack that `create` can make without free space.
-  package var largestFile: UInt64 {
-    held.filter { Self.forCleaning.contains($0.key) }.values.max() ?? 0
+  /// The size of all files, and of those that entries and a checkpoint would get, as of the last `refill` or use.
+  package var held: (all: UInt64, entries: UInt64, checkpoint: UInt64) {
+    files.withLock { ($0.sizes.values.reduce(0, +), $0.sizes[0] ?? 0, $0.forCheckpoint?.size ?? 0) }
   }
+  /// The size of all files after the last `refill`. Never waits for the disk.
+  package var bytes: UInt64 { total.load(ordering: .relaxed) }
+  /// By how much the reserve grows when readers have closed a removed file.
+  package var awaitedBytes: UInt64 { awaited.load(ordering: .relaxed) }
+  /// The largest pack that `create` can make without free space.
+  package var largestFile: UInt64 { files.withLock { $0.forOthers.last?.size ?? 0 } }
   package var isComplete: Bool { !lacksSpace.load(ordering: .relaxed) }
   /// How many files were taken from the reserve.
   package var timesUsed: Int { uses.load(ordering: .relaxed) }
   package var counts: ReserveUses { (timesUsed, usesForEntries.load(ordering: .relaxed)) }
+  var hasIndex: Bool { files.withLock { $0.forIndex != nil } }
 
-  /// By how much the reserve grows when readers have closed a removed file.
-  package func awaitedBytes(for wanted: Sizes, _ held: Sizes) -> UInt64 {
-    let size: UInt64 = min(awaited.load(ordering: .relaxed), wanted[.pack] ?? 0)
-    return size - min(size, held[.pack] ?? 0)
-  }
-
-  /// A smaller file fits in the room for commands. For it, the file for packs is neither cut nor left short: another
-  /// program could take the rest.
+  /// A smaller file fits in the margin. For it, a large one is neither cut nor left short: another program could take the rest.
   private static func isLarge(_ bytes: UInt64, for space: UInt64) -> Bool { bytes > space / 8 }
 
-  private func path(_ slot: ReserveSlot) -> String { folder + "/" + slot.rawValue }
+  private func path(_ number: Int) -> String { folder + "/" + ReserveName.zeros(number) }
 
-  func has(_ slot: ReserveSlot) -> Bool { isEnabled && disk.exists(path(slot)) }
+  private func scan(_ files: inout Files) throws(CommitLogError) {
+    var sizes: [Int: UInt64] = [:]
+    for number in isEnabled ? try disk.names(in: folder).compactMap(ReserveName.number) : [] {
+      sizes[number] = try disk.open(path(number)).size()
+    }
+    files.sizes = sizes
+  }
 
   // MARK: Using
 
-  /// Gives a file of the reserve the name `new`. Throws `diskFull` if there is none.
+  /// Gives the name `new` to the file that `choose` returns, which first grows to `bytes`. Throws `diskFull` if there is none.
   /// - Parameter name: as for `Disk.create`.
-  func take(_ slot: ReserveSlot, as new: String, named name: String) throws(CommitLogError)
-    -> D.File
-  {
-    try sizes.withLock { (sizes) throws(CommitLogError) in
-      guard has(slot) else { throw .diskFull(file: name) }
-      let file = try disk.open(path(slot), named: name)
-      try disk.rename(path(slot), to: new)
-      sizes[slot] = nil
+  private func take(
+    as new: String, named name: String, bytes: UInt64? = nil, _ choose: (Files) -> Int?
+  ) throws(CommitLogError) -> D.File {
+    try files.withLock { (files) throws(CommitLogError) in
+      try scan(&files)
+      guard let number = choose(files), let size = files.sizes[number] else {
+        throw .diskFull(file: name)
+      }
+      let file = try disk.open(path(number), named: name)
+      // The file stays in the reserve if it is too small and cannot grow.
+      if let bytes, size < bytes { try file.allocate(from: size, to: bytes) }
+      try disk.rename(path(number), to: new)
+      files.sizes[number] = nil
       lacksSpace.store(true, ordering: .relaxed)
       uses.add(1, ordering: .relaxed)
-      if slot == .entries || slot == .index { usesForEntries.add(1, ordering: .relaxed) }
+      if bytes == nil { usesForEntries.add(1, ordering: .relaxed) }
       try disk.syncFolder(folder)
       return file
     }
   }
 
-  /// Creates the file `new` in the log's folder, with `bytes` zeros that have their disk space: on a full disk, from
-  /// the smallest file of the reserve that is large enough. Entries and checkpoints keep theirs.
+  func takeStore(as new: String, named name: String) throws(CommitLogError) -> D.File {
+    try take(as: new, named: name) { _ in 0 }
+  }
+
+  func takeIndex(as new: String) throws(CommitLogError) -> D.File {
+    try take(as: new, named: new) { ($0.forIndex ?? $0.forOthers.first)?.number }
+  }
+
+  /// Creates the file `new` in the log's folder, with `bytes` zeros that have their disk space: on a full disk, from the reserve.
   /// - Parameter prefersReserve: whether to leave the unused space to commits, if the file would take much of it.
   package func create(
     _ new: String, named name: String? = nil, bytes: UInt64, isCheckpoint: Bool = false,
@@ -111,21 +179,10 @@ package final class Reserve<D: Disk>: Sendable {
       return try disk.create(new, named: name, bytes: bytes)
     } catch {
       guard case .diskFull = error else { throw error }
-      let slot = try sizes.withLock { (sizes) throws(CommitLogError) -> ReserveSlot in
-        let slots = (Self.forCleaning + (isCheckpoint ? [.checkpoint] : [])).filter(has).sorted {
-          (sizes[$0] ?? 0) < (sizes[$1] ?? 0)
-        }
-        guard let slot = slots.first(where: { sizes[$0] ?? 0 >= bytes }) ?? slots.last else {
-          throw error
-        }
-        // The file stays in the reserve if it is too small and cannot grow.
-        let spare = try disk.open(path(slot))
-        if case let size = try spare.size(), size < bytes {
-          try spare.allocate(from: size, to: bytes)
-        }
-        return slot
+      let file = try take(as: new, named: name ?? new, bytes: bytes) { (files: Files) -> Int? in
+        let spares: [Spare] = isCheckpoint ? files.pool : files.forOthers
+        return (spares.first { $0.size >= bytes } ?? spares.last)?.number
       }
-      let file = try take(slot, as: new, named: name ?? new)
       try file.truncate(to: bytes)
       return file
     }
@@ -139,9 +196,7 @@ package final class Reserve<D: Disk>: Sendable {
   }
 
   /// Whether the file for entries can commit a deletion, or is no smaller than what the open segment has left.
-  func replaces(unwritten bytes: UInt64) -> Bool {
-    has(.entries) && held[.entries] ?? 0 >= min(bytes, Self.firstBytes)
-  }
+  func replaces(unwritten bytes: UInt64) -> Bool { held.entries >= min(bytes, Self.firstBytes) }
 
   // MARK: Refilling
 
@@ -158,66 +213,69 @@ package final class Reserve<D: Disk>: Sendable {
 
   private func unusedFreedPath() -> String {
     var number = 0
-    while disk.exists("\(folder)/\(Self.freedPrefix)\(number)") { number += 1 }
-    return "\(folder)/\(Self.freedPrefix)\(number)"
+    while disk.exists(folder + "/" + ReserveName.freed(number)) { number += 1 }
+    return folder + "/" + ReserveName.freed(number)
   }
 
   private func freedPaths() throws(CommitLogError) -> [String] {
-    try disk.names(in: folder).filter { $0.hasPrefix(Self.freedPrefix) }.map { folder + "/" + $0 }
+    try disk.names(in: folder).filter {
+      ReserveName.isPart($0) && ReserveName.number(of: $0) == nil
+    }
+    .map { folder + "/" + $0 }
   }
 
   /// Brings the files to the `wanted` sizes: with free space, and then with removed files. The rest of those is freed.
-  /// - Parameter checkpointBytes: the size of the next checkpoint, which may be much less than its slot.
-  package func refill(to wanted: Sizes, checkpointBytes: UInt64) throws(CommitLogError) {
-    try sizes.withLock { (sizes) throws(CommitLogError) in
-      func isShort(_ sizes: Sizes) -> Bool { wanted.contains { sizes[$0.key] ?? 0 < $0.value } }
-      guard isEnabled, !isComplete || sizes != wanted || !wanted.keys.allSatisfy(has) else {
+  /// - Parameter checkpointBytes: the size of the next checkpoint.
+  package func refill(to wanted: ReserveSizes, checkpointBytes: UInt64) throws(CommitLogError) {
+    try files.withLock { (files) throws(CommitLogError) in
+      let isAsWanted: Bool = isComplete && files.wanted == wanted
+      (files.wanted, files.checkpointBytes) = (wanted, checkpointBytes)
+      guard isEnabled, !isAsWanted || !files.sizes.keys.sorted().map(path).allSatisfy(disk.exists)
+      else {
         return
       }
-      defer { total.store(sizes.values.reduce(0, +), ordering: .relaxed) }
+      defer { total.store(files.sizes.values.reduce(0, +), ordering: .relaxed) }
       lacksSpace.store(true, ordering: .relaxed)
-      for slot in ReserveSlot.allCases {
-        sizes[slot] = has(slot) ? try disk.open(path(slot)).size() : nil
-      }
+      try scan(&files)
       let freed = try freedPaths()
-      try resize(&sizes, to: wanted, awaitsFile: !freed.isEmpty)
+      try resize(&files, awaitsFile: !freed.isEmpty)
       awaited.store(0, ordering: .relaxed)
       if !freed.isEmpty {
-        let inUse = isShort(sizes) ? try reuse(freed, &sizes, for: wanted, checkpointBytes) : []
+        let inUse = files.missing > 0 ? try reuse(freed, &files) : []
         for path in try freedPaths() where !inUse.contains(path) { try disk.remove(path) }
-        try resize(&sizes, to: wanted, awaitsFile: awaitedBytes(for: wanted, sizes) > 0)
+        try resize(&files, awaitsFile: awaitedBytes > 0)
         guard inUse.isEmpty else { return }
       }
-      lacksSpace.store(isShort(sizes), ordering: .relaxed)
+      lacksSpace.store(files.missing > 0, ordering: .relaxed)
     }
   }
 
   /// Gives the files their sizes, as far as the free space goes.
-  /// - Parameter awaitsFile: whether a removed file may become the one for packs. That one then leaves the last space to commits.
-  private func resize(_ sizes: inout Sizes, to wanted: Sizes, awaitsFile: Bool)
-    throws(CommitLogError)
-  {
-    let before = sizes
-    for slot in ReserveSlot.allCases where sizes[slot] ?? 0 > wanted[slot] ?? 0 {
-      if let size = wanted[slot] {
-        try disk.open(path(slot)).truncate(to: size)
+  /// - Parameter awaitsFile: whether a removed file may fill a gap. The last space is then left to commits.
+  private func resize(_ files: inout Files, awaitsFile: Bool) throws(CommitLogError) {
+    let before: [Int: UInt64] = files.sizes
+    for (number, size, goal) in files.goals where size > goal {
+      if goal > 0 {
+        try disk.open(path(number)).truncate(to: goal)
       } else {
-        try disk.remove(path(slot))
+        try disk.remove(path(number))
       }
-      sizes[slot] = wanted[slot]
+      files.sizes[number] = goal > 0 ? goal : nil
     }
-    let missing = wanted.reduce(0) { $0 + $1.value - (sizes[$1.key] ?? 0) }
-    let isScarce: Bool = free < 2 * missing
+    let isScarce: Bool = free < 2 * files.missing
     for most in isScarce ? [Self.firstBytes, .max] : [.max] {
-      for slot in ReserveSlot.allCases where !(slot == .pack && isScarce && awaitsFile) {
-        let (size, goal) = (sizes[slot] ?? 0, min(most, wanted[slot] ?? 0))
+      // Entries need little of their file for a deletion, and cleaning all of the others.
+      let goals =
+        files.goals.reversed().filter { $0.number > 0 } + files.goals.filter { $0.number == 0 }
+      for (number, size, whole) in goals where number == 0 || !(isScarce && awaitsFile) {
+        let goal: UInt64 = min(most, whole)
         guard size < goal, case let end = size + min(goal - size, free), end > size,
           end >= min(goal, Self.leastBytes)
         else { continue }
-        sizes[slot] = try grow(slot, from: size, to: end)
+        files.sizes[number] = try grow(number, from: size, to: end)
       }
     }
-    if sizes != before { try disk.syncFolder(folder) }
+    if files.sizes != before { try disk.syncFolder(folder) }
   }
 
   private var free: UInt64 {
@@ -226,11 +284,11 @@ package final class Reserve<D: Disk>: Sendable {
   }
 
   /// Returns the size that the file has afterwards; nil if there is none.
-  private func grow(_ slot: ReserveSlot, from size: UInt64, to end: UInt64) throws(CommitLogError)
+  private func grow(_ number: Int, from size: UInt64, to end: UInt64) throws(CommitLogError)
     -> UInt64?
   {
     do throws(CommitLogError) {
-      let file = size > 0 ? try disk.open(path(slot)) : try disk.create(path(slot))
+      let file = size > 0 ? try disk.open(path(number)) : try disk.create(path(number))
       try file.allocate(from: size, to: end)
       try file.sync()
       return end
@@ -238,70 +296,64 @@ package final class Reserve<D: Disk>: Sendable {
       guard case .diskFull = error else { throw error }
       // The new end may be a hole.
       if size > 0 {
-        try disk.open(path(slot)).truncate(to: size)
-      } else if has(slot) {
-        try disk.remove(path(slot))
+        try disk.open(path(number)).truncate(to: size)
+      } else if disk.exists(path(number)) {
+        try disk.remove(path(number))
       }
       return size > 0 ? size : nil
     }
   }
 
   /// Puts removed files in the place of missing and smaller ones. Returns those that would fit, but that a reader has open.
-  private func reuse(
-    _ freed: [String], _ sizes: inout Sizes, for wanted: Sizes, _ checkpointBytes: UInt64
-  )
-    throws(CommitLogError) -> [String]
-  {
+  private func reuse(_ freed: [String], _ files: inout Files) throws(CommitLogError) -> [String] {
     // A power cut must not bring back the old name of a file that is overwritten.
     try disk.syncFolder(folder)
-    var files: [(path: String, size: UInt64)] = []
+    var found: [(path: String, size: UInt64)] = []
     for path in freed {
       let file = try disk.open(path)
       if file.sharing != .linked, case let size = try file.size(), size >= Self.leastBytes {
-        files.append((path, size))
+        found.append((path, size))
       } else {
         // At once: after a crash, the file's other name may be among these, too.
         try disk.remove(path)
       }
     }
     var inUse: [String] = []
-    for slot in [ReserveSlot.checkpoint, .pack, .small, .entries, .index, .names] {
-      let (size, goal) = (sizes[slot] ?? 0, wanted[slot] ?? 0)
-      files.sort { $0.size < $1.size }
+    for place in 0...files.wanted.others.count {
+      let (number, size, goal) = files.goals[place]
+      found.sort { $0.size < $1.size }
       // A file that is only a little short does not take what a missing one needs.
-      guard size < (slot == .checkpoint ? min(goal, checkpointBytes) : goal / 2) else { continue }
-      // The last checkpoint is smaller than the goal, and does for the next unless the state has grown.
-      let fitting =
-        slot == .checkpoint
-        ? files.firstIndex { $0.size >= checkpointBytes }
-          ?? files.lastIndex { $0.size >= checkpointBytes / 2 }
-        : files.firstIndex { $0.size >= goal } ?? files.indices.last
-      guard let best = fitting, files[best].size > size else { continue }
-      let found = files.remove(at: best)
-      let file = try disk.open(found.path)
+      guard size < (goal == files.wanted.checkpoint ? min(goal, files.checkpointBytes) : goal / 2),
+        let best = found.firstIndex(where: { $0.size >= goal }) ?? found.indices.last,
+        found[best].size > size
+      else { continue }
+      let (old, length): (String, UInt64) = found.remove(at: best)
+      let file = try disk.open(old)
       guard file.sharing == .exclusive else {
-        inUse.append(found.path)
-        if slot == .pack, Self.isLarge(found.size, for: goal) {
-          awaited.store(found.size, ordering: .relaxed)
+        inUse.append(old)
+        if number > 0, Self.isLarge(length, for: goal) {
+          awaited.store(max(awaitedBytes, min(length, goal, files.missing)), ordering: .relaxed)
         }
         continue
       }
       do throws(CommitLogError) {
-        if found.size > goal { try file.truncate(to: goal) }
-        try file.writeZeros(from: 0, to: min(goal, found.size))
+        if length > goal { try file.truncate(to: goal) }
+        try file.writeZeros(from: 0, to: min(goal, length))
       } catch .diskFull {
         // A copy-on-write file system needs new space even for this. Removing the file frees its own.
         continue
       }
       try file.sync()
-      if has(slot) {
-        let aside = unusedFreedPath()
-        try disk.rename(path(slot), to: aside)
-        files.append((aside, size))
+      // The shorter file stays, and moves on to the next smaller goal.
+      let unused: Int = (1...).first { files.sizes[$0] == nil } ?? 0
+      if number == 0, size > 0 {
+        try disk.rename(path(0), to: path(unused))
+        files.sizes[unused] = files.sizes.removeValue(forKey: 0)
       }
-      try disk.rename(found.path, to: path(slot))
+      let new: Int = number == 0 ? 0 : unused
+      try disk.rename(old, to: path(new))
       try disk.syncFolder(folder)
-      sizes[slot] = min(goal, found.size)
+      files.sizes[new] = min(goal, length)
     }
     return inUse
   }

@@ -30,7 +30,7 @@ extension LogWriter {
   /// Gives the open segment, which has no entries, the store of the reserve.
   private mutating func replaceEmptyStore() throws(CommitLogError) {
     let old = active
-    let store = try reserve.take(.entries, as: old.store.path + ".new", named: old.store.path)
+    let store = try reserve.takeStore(as: old.store.path + ".new", named: old.store.path)
     try store.write(old.header.encoded, at: 0)
     view.segments[view.segments.count - 1] = try LogWriter.publish(
       store, old.header, old.index, name: old.name, disk, folder)
@@ -56,10 +56,10 @@ extension LogWriter {
     do throws(CommitLogError) {
       index = try SegmentIndex(
         try disk.create(indexPath), count: 0, maxBytes: options.indexBytes, disk: disk)
-      try index.reserve(atLeast: reserve?.has(.index) == false && intoReserve ? 1 : index.capacity)
+      try index.reserve(atLeast: reserve?.hasIndex == false && intoReserve ? 1 : index.capacity)
     } catch {
       guard case .diskFull = error, let reserve else { throw error }
-      let file = try reserve.take(.index, as: indexPath, named: indexPath)
+      let file = try reserve.takeIndex(as: indexPath)
       index = try SegmentIndex(file, count: 0, maxBytes: options.indexBytes, disk: disk)
       try index.reserve(entries: Int(try file.size()) / SegmentIndex<D.File>.entryBytes)
     }
@@ -71,7 +71,7 @@ extension LogWriter {
       try store.write(header.encoded, at: 0)
     } catch {
       guard case .diskFull = error, let reserve else { throw error }
-      store = try reserve.take(.entries, as: path + ".new", named: path)
+      store = try reserve.takeStore(as: path + ".new", named: path)
       try store.write(header.encoded, at: 0)
     }
     return try publish(store, header, index, name: name, disk, folder)

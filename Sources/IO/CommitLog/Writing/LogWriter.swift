@@ -164,7 +164,7 @@ extension LogWriter {
   }
 
   private func reserveHolds(_ frame: FrameBatch.Frame) -> Bool {
-    reserve.held[.entries] ?? 0 >= SegmentHeader.size + frame.length && reserve.has(.entries)
+    reserve.held.entries >= SegmentHeader.size + frame.length
   }
 
   /// The batches at the front of the list that continue the log, and each other, without a gap.

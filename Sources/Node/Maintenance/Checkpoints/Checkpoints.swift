@@ -178,8 +178,9 @@ extension LogEngine {
     } catch {
       // The reserve has no files left for the new log, and in a folder of version 1.0 never had. Its other space has to do.
       guard case .diskFull = error, let replaced else { throw error }
-      for path in ReserveSlot.allCases.map({ replaced + "/" + $0.rawValue }) where disk.exists(path)
-      { try disk.remove(path) }
+      for name in try disk.names(in: replaced).filter(ReserveName.isPart) {
+        try disk.remove(replaced + "/" + name)
+      }
       engine = try open()
     }
     if let state = try engine.checkpoints.snapshot.read() {

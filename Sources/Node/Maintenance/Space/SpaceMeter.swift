@@ -34,12 +34,11 @@ package final class SpaceMeter<D: Disk>: Sendable {
   let stateSizes: Mutex<StateSizes>
   private let engine: LogEngine<D>
   private let marks: FreeSpace
-  private let packs: Bool
 
   package init(
     _ engine: LogEngine<D>, applied: ReplicatedState, settings: MaintenanceSettings
   ) {
-    (self.engine, marks, packs) = (engine, settings.freeSpace, settings.packs)
+    (self.engine, marks) = (engine, settings.freeSpace)
     let floor: UInt64 = engine.firstIndex - 1
     stateSizes = Mutex(
       StateSizes(
@@ -86,14 +85,15 @@ package final class SpaceMeter<D: Disk>: Sendable {
     return SpacePlan(
       marks, total: total, segmentBytes: UInt64(engine.options.segmentBytes),
       checkpointBytes: follows ? CheckpointFile<D>.size(ofBody: Int(state.withAllowance)) : saved,
-      unsavedBytes: follows ? max(bytes, saved) - saved : 0, packs: packs)
+      unsavedBytes: follows ? max(bytes, saved) - saved : 0)
   }
 
   /// Errors are ignored: the next run tries again, and the measurement shows what is missing.
   package func refillReserve() {
     let wanted = plan(total: engine.disk.space(of: engine.folder).total).reserve
     try? engine.reserve.refill(
-      to: Mutant.reserveIsFreeSpace.isOn ? [:] : wanted, checkpointBytes: checkpointBytes)
+      to: Mutant.reserveIsFreeSpace.isOn ? ReserveSizes() : wanted, checkpointBytes: checkpointBytes
+    )
   }
 
   /// Whether a snapshot's file of this size may replace the log.
@@ -104,7 +104,7 @@ package final class SpaceMeter<D: Disk>: Sendable {
     let log: UInt64 =
       engine.unwrittenBytes + (keepsPacks ? engine.segmentBytes.all : engine.sizeBytes)
     let checkpoints: UInt64 = engine.checkpoints.sizes.reduce(
-      engine.reserve.held[.checkpoint] ?? 0, +)
+      engine.reserve.held.checkpoint, +)
     // Such a pack is a second name of its segment.
     let linked: UInt64 = engine.localPacks.reduce(0) {
       $1.isSegment && $1.indexes.upperBound >= engine.firstIndex ? $0 + $1.bytes : $0
@@ -142,13 +142,13 @@ package final class SpaceMeter<D: Disk>: Sendable {
     let unused: UInt64 = min(space.free, DiskRoom.unlimited.free)
     // A quota does not show in the unused space, but keeps the reserve from being refilled.
     let isOverQuota: Bool =
-      engine.reserve.timesUsed > 0 && held[.entries] == nil && plan.reserve[.entries] != nil
+      engine.reserve.timesUsed > 0 && held.entries == 0 && plan.reserve.entries > 0
     var room = DiskRoom(
-      unused: unused, free: held.values.reduce(isOverQuota ? 0 : unused, +),
+      unused: unused, free: held.all + (isOverQuota ? 0 : unused),
       reserveForPack: engine.reserve.largestFile, endOfFull: plan.resume, endOfLow: plan.endOfLow)
-    room.free += engine.reserve.awaitedBytes(for: plan.reserve, held)
+    room.free += engine.reserve.awaitedBytes
     // Only entries can use what the open segment has taken ahead. They must not grow a state that has no room for its checkpoint.
-    if room.fits(.state(stateSizes.withLock { $0.planned.bytes }, freed: held[.checkpoint] ?? 0)) {
+    if room.fits(.state(stateSizes.withLock { $0.planned.bytes }, freed: held.checkpoint)) {
       room.free += unwritten
     }
     return (room, plan)

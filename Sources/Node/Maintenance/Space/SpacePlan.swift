@@ -8,7 +8,7 @@ package struct SpacePlan: Sendable {
   /// Records stop at this much free space, with the reserve counted as free.
   package let full: UInt64
   package let low: UInt64
-  package let reserve: [ReserveSlot: UInt64]
+  package let reserve: ReserveSizes
   /// How much of `full` commands may use. The rest is for deletions, elections and changes of members.
   package let allowance: UInt64
   /// The most bytes of records that may wait for their commit. The reserve can store them, and then a deletion.
@@ -22,7 +22,7 @@ package struct SpacePlan: Sendable {
   ///   - unsavedBytes: by how much it exceeds the newest one on disk. So much of the reserve does not come back when one replaces the other.
   init(
     _ marks: FreeSpace, total: UInt64, segmentBytes: UInt64, checkpointBytes: UInt64,
-    unsavedBytes: UInt64 = 0, packs: Bool
+    unsavedBytes: UInt64 = 0
   ) {
     let mark = marks.full.bytes(of: total)
     let share = min(total / 2, max(mark, min(mark == 0 ? 1 << 20 : 128 << 10, total / 32)))
@@ -30,20 +30,17 @@ package struct SpacePlan: Sendable {
     // In steps, so that the file seldom changes its size.
     let step: UInt64 = max(1, min(share / 128, 8 << 20) / smallest) * smallest
     let spare: UInt64 = max(checkpointBytes / 4, step)
-    var sizes: [ReserveSlot: UInt64] = [
-      .checkpoint: (checkpointBytes + unsavedBytes + spare + step - 1) / step * step,
-      .small: smallest,
-    ]
     headroom = spare / 2
-    if share >= 1 << 20 { sizes[.names] = 32 << 10 }
     let entries = min(share / 4, 32 << 20, max(segmentBytes, 4 << 20))
-    if entries >= 1 << 10 {
-      // An entry takes at least 96 bytes in the store, and 12 in the index.
-      (sizes[.entries], sizes[.index]) = (entries, entries / 8)
-      if packs { sizes[.pack] = min(share / 2, max(segmentBytes, entries)) }
-    }
-    let reserved = sizes.values.reduce(0, +)
-    reserve = sizes
+    // For `identity` and `meta`, and for the blocks of the folder itself.
+    let small: [UInt64] = [smallest, share >= 1 << 20 ? 32 << 10 : 0]
+    let index: UInt64 = entries / 8
+    let pack: UInt64 = min(share / 2, max(segmentBytes, entries))
+    reserve = ReserveSizes(
+      entries: entries >= 1 << 10 ? entries : 0,
+      checkpoint: (checkpointBytes + unsavedBytes + spare + step - 1) / step * step,
+      others: entries >= 1 << 10 ? small + [index, pack] : small)
+    let reserved: UInt64 = reserve.total
     full = max(mark, reserved * 5 / 4)
     low = marks.low.bytes(of: total)
     allowance = (full - reserved) / 2

@@ -16,10 +16,10 @@ import Testing
     disk.volume = .init(size: 1 << 20)
     let log = try SimulatedLog("/log", disk: disk, options: options)
     for _ in 0..<4 { _ = try log.append([record]) }
-    try log.reserve.refill(to: [.entries: 256, .index: 256], checkpointBytes: 0)
+    try log.reserve.refill(to: ReserveSizes(entries: 256, others: [256]), checkpointBytes: 0)
     disk.volume?.appetite = .max
-    try log.reserve.refill(to: [.entries: 8192, .index: 256], checkpointBytes: 0)
-    try #require(log.reserve.held[.entries] == 256)
+    try log.reserve.refill(to: ReserveSizes(entries: 8192, others: [256]), checkpointBytes: 0)
+    try #require(log.reserve.held.entries == 256)
     return log
   }
 
@@ -40,7 +40,7 @@ import Testing
 
   @Test(arguments: [false, true])
   func `a small copy does not cost the reserve for packs`(isBesieged: Bool) throws {
-    let (disk, wanted) = (SimulatedDisk(), [ReserveSlot.pack: UInt64(512 << 10)])
+    let (disk, wanted) = (SimulatedDisk(), ReserveSizes(others: [512 << 10]))
     disk.volume = .init(size: 1 << 20)
     let reserve = try SimulatedLog("/log", disk: disk, options: options).reserve
     try reserve.refill(to: wanted, checkpointBytes: 0)
@@ -51,7 +51,7 @@ import Testing
     #expect(reserve.timesUsed == (isBesieged ? 1 : 0))
     try reserve.remove("/log/old")
     try reserve.refill(to: wanted, checkpointBytes: 0)
-    withExtendedLifetime(old) { #expect(reserve.held[.pack] ?? 0 >= 504 << 10) }
+    withExtendedLifetime(old) { #expect(reserve.largestFile >= 504 << 10) }
   }
 
   @Test(arguments: CrashFate.allCases)

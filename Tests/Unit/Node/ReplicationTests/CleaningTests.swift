@@ -151,10 +151,8 @@ import Testing
         return #expect(calls > 100 && group[1].engine.reserve.timesUsed > 2)
       }
       group.cutPower(1, fate, calls: last - disk.calls)
-      for slot in ReserveSlot.allCases {
-        let path = group.disks[0].paths.first { $0.hasSuffix("/" + slot.rawValue) }
-        let bytes = path.map(group.disks[0].bytes) ?? []
-        #expect(bytes == [UInt8](repeating: 0, count: bytes.count), "\(slot) after \(calls) calls")
+      for path in group.disks[0].paths where path.hasSuffix(".zeros") {
+        #expect(group.disks[0].bytes(of: path).allSatisfy { $0 == 0 }, "\(path) after \(calls) calls")
       }
       try group.start(1)
       try expectWhole(group)

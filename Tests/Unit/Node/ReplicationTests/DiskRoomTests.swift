@@ -9,7 +9,7 @@ import Testing
 
   private func level(_ free: UInt64, of total: UInt64, before: FreeSpace.Level) -> FreeSpace.Level {
     // In MiB.
-    SpacePlan(freeSpace, total: total << 20, segmentBytes: 4_096, checkpointBytes: 0, packs: true)
+    SpacePlan(freeSpace, total: total << 20, segmentBytes: 4_096, checkpointBytes: 0)
       .level(free: free << 20, before: before)
   }
 

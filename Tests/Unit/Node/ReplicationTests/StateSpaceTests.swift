@@ -32,7 +32,7 @@ import Testing
       for _ in 0..<4 { group.append(to: ["gone"]) }
       try group.maintain(rounds: 1)
       let bytes = 2 * group[1].applied.serialized().count
-      #expect(group[1].engine.reserve.held[.checkpoint] ?? 0 >= bytes)
+      #expect(group[1].engine.reserve.held.checkpoint >= bytes)
     }
     #expect(count > 5)
     if isBesieged { group.besiege(1) }
