@@ -220,6 +220,8 @@ test-upgrade: deps-test release ## upgrade from the previous release, or from VE
 	  --old "$$(scripts/build/old.sh 1.4.0)" a_rolling_upgrade_that_skips_a_release_loses_nothing
 	$(OPTIMIZED) $(PYTHON) Tests/Process/recovery/upgrade.py \
 	  --old "$$(scripts/build/old.sh 1.0.0)"
+	$(OPTIMIZED) $(PYTHON) Tests/Process/recovery/upgrade_full_disks.py \
+	  --old "$$(scripts/build/old.sh $(PREVIOUS))"
 	$(OPTIMIZED) $(PYTHON) Tests/Process/recovery/upgrade_space.py \
 	  --old "$$(scripts/build/old.sh 1.0.0)"
 	$(OPTIMIZED) $(PYTHON) Tests/Process/kafka/kafka_backup.py \

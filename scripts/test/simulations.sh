@@ -80,3 +80,4 @@ each_seed --profile prefix --seconds 20 <<<'1798890047' # an object is damaged t
 each_seed --seconds 20 <<<'1902000492' # a reader starts at an open transaction before a log's start is looked up
 each_seed <<<'2270105907' # commits wait for a follower that has no space for the last pack before its snapshot
 each_seed <<<'2400000187' # a recovery finds a compacted record at the end of the last part before a gap
+each_seed <<<'2400000148' # a commit comes after its transaction has timed out, on a full disk

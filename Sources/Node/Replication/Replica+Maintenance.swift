@@ -29,13 +29,15 @@ extension Replica {
     (facts.diskFailure, facts.diskFullError) = (diskFailure, diskFullError)
     (facts.isBlocked, facts.hasRoomForRecords) = (diskQueue.isBlocked, room.records > 0)
     facts.admitsNextWrite = admitsNextWrite
-    (facts.pressure, facts.allowance) = (ledger.pressure, ledger.last?.plan.allowance)
+    (facts.pressure, facts.allowance) = (ledger.pressure, ledger.last?.plan.margin)
     facts.retention = retention
     facts.awaitsRetention = sharedRetention.awaitsReport(
       among: latest.members, level: latest.featureLevel, at: now)
     facts.bytesToRelease = facts.retention.retainsWhenFull ? 0 : space.bytesToRelease(at: now)
-    facts.recordsToCompact = space.ledger.recordsToCompact(
-      atMost: settings.maintenance.compaction.stepRecords, own: room)
+    // At most each second record begins a run.
+    facts.recordsToCompact = most(upTo: settings.maintenance.compaction.stepRecords) {
+      .removal(runs: ($0 + 1) / 2)
+    }
     return facts
   }
 
@@ -77,8 +79,6 @@ extension Replica {
     case .moveStart(let start): proposeStart(start)
     case .trim(let changes): propose(.logs, LogChanges(changes))
     case .compact(let changes):
-      let own: Room = room
-      space.ledger.compacted(changes, own: own)
       propose(.logs, LogChanges(changes))
     case .resumeSnapshot: continueSnapshot()
     case .handOver: yieldLeadership()

@@ -45,7 +45,6 @@ extension Simulation {
   /// Checks the response to a commit: only one of those that expect the same revision is acknowledged, and only when it
   /// is committed.
   mutating func committedCursor(_ change: CursorChange, _ outcome: CommandOutcome) {
-    do { try queues?.backlog?.checkCursor(outcome, at: now) } catch { oracle.fail("\(error)") }
     let seen: CursorState
     switch outcome {
     case .cursor(let new):

@@ -22,7 +22,7 @@ from harness.security.passwords import reason
 from harness.storage import ext4
 from harness.storage.packfiles import await_packing
 from harness.storage.smalldisks import MIB, small_disks
-from harness.workers.queueworkers import Queue, RefusedError, done, failed, record, refusal, rejected
+from harness.workers.queueworkers import Queue, done, failed, record, refusal, rejected
 
 check = checks.Checks()
 HOUR_MS = 3_600_000
@@ -55,17 +55,10 @@ def commit(disks, offset):
     disks.client.cursors.CommitCursor(pb.CommitCursorRequest(log="large", name="reader", next_offset=offset), timeout=HANG)
 
 
-def drain(worker, may_pause=False):
-    """Handles jobs until none comes. Returns their offsets. `may_pause`: results may have to wait until notes are removed."""
-    def answer():
-        try:
-            return worker.ask(list(map(done, worker.jobs)), max=1_000, wait_ms=300)
-        except RefusedError as error:
-            if not may_pause or error.reason != "DISK_FULL":
-                raise
-            return None
+def drain(worker):
+    """Handles jobs until none comes. Returns their offsets."""
     offsets = []
-    while within(HANG, answer, "the results are stored").jobs:
+    while worker.ask(list(map(done, worker.jobs)), max=1_000, wait_ms=300).jobs:
         offsets += [job.offset for job in worker.jobs]
     return offsets
 
@@ -125,6 +118,22 @@ def a_purge_frees_a_disk_that_its_queue_has_filled():
 
 
 @check
+def a_purge_works_when_another_program_has_left_a_quarter_of_the_mark():
+    with started("--storage-full", "32MiB", segments=64) as disks:
+        queue = Queue(disks.cluster)
+        for _ in range(20):
+            queue.add(*(disks.chance.randbytes(300) for _ in range(1_000)))
+        for node, ballast in zip(disks.nodes, disks.ballast, strict=True):
+            equal(node.terminate(), 0, "exit code")
+            ballast.fill(leaving=8 * MIB)
+        disks.start()
+        true(not disks.accepts(queue.out), "records are refused")
+        disks.cluster.client("queue", "purge", queue.name, "--yes")
+        equal(queue.counts(), {})
+        within(HANG, lambda: all(disks.stored(node) < 2.2 for node in disks.nodes), "the space comes back")
+
+
+@check
 def only_outputs_wait_for_a_full_disk():
     with started() as disks:
         queue = Queue(disks.cluster, retry_delay_ms=HOUR_MS)
@@ -147,7 +156,7 @@ def only_outputs_wait_for_a_full_disk():
 
 @check
 def the_notes_of_ids_leave_room_for_commands_on_a_disk_that_another_log_has_filled():
-    count = checks.scaled(5_000, 10_000)
+    count = checks.scaled(5_000, 30_000)
     with started("--storage-pack-after", "1s") as disks:
         queue = Queue(disks.cluster)
         for first in range(0, count, 1_000):
@@ -165,7 +174,7 @@ def the_notes_of_ids_leave_room_for_commands_on_a_disk_that_another_log_has_fill
         equal(queue.cancel(id="reminder").state, pb.JOB_CANCELLED)
         queue.update(id_window_ms=1)
         while len(handled) < count:
-            handled += within(HANG, lambda: drain(worker, may_pause=True), "jobs begin once the notes have expired")
+            handled += within(HANG, lambda: drain(worker), "jobs begin once the notes have expired")
         equal((sorted(handled), queue.counts()), (list(range(count)), {}))
         commit(disks, 20)
 
@@ -188,26 +197,24 @@ def dead_jobs_that_pause_a_queue_on_a_full_disk_are_named_and_can_be_discarded()
         disks.cluster.client("queue", "discard", queue.name, "--all", "--yes")
         handled = []
         while len(dead) + len(handled) < count:
-            handled += within(HANG, lambda: drain(worker, may_pause=True), "jobs begin again")
+            handled += within(HANG, lambda: drain(worker), "jobs begin again")
         equal((sorted(dead + handled), queue.counts()), (list(range(count)), {}))
 
 
 @check
-def an_empty_queue_pins_no_segment_with_and_without_packing():
-    for packs in "off", "on":
-        with started("--storage-pack", packs, segments=16) as disks:
-            queue = Queue(disks.cluster, id_window_ms=1, retry_delay_ms=1)
-            queue.add(record(b"leaves notes", id="first"))
-            worker = queue.worker()
-            worker.take([failed(worker.take()[0])])
-            for number in range(60):
-                queue.add(record(disks.chance.randbytes(100_000), id=str(number)))
-            true(disks.stored(disks.nodes[0]) > 5, "the jobs take several segments")
-            within(HANG, lambda worker=worker, queue=queue: not drain(worker) and not queue.counts(), "the queue is empty")
-            within(HANG, lambda disks=disks: all(disks.stored(node) < 2.2 for node in disks.nodes),
-                   f"the space comes back with packing {packs}")
-            equal(queue.add(b"next").offset, 61)
-            equal([job.value for job in worker.take()], [b"next"])
+def an_empty_queue_pins_no_segment():
+    with started(segments=16) as disks:
+        queue = Queue(disks.cluster, id_window_ms=1, retry_delay_ms=1)
+        queue.add(record(b"leaves notes", id="first"))
+        worker = queue.worker()
+        worker.take([failed(worker.take()[0])])
+        for number in range(60):
+            queue.add(record(disks.chance.randbytes(100_000), id=str(number)))
+        true(disks.stored(disks.nodes[0]) > 5, "the jobs take several segments")
+        within(HANG, lambda: not drain(worker) and not queue.counts(), "the queue is empty")
+        within(HANG, lambda: all(disks.stored(node) < 2.2 for node in disks.nodes), "the space comes back")
+        equal(queue.add(b"next").offset, 61)
+        equal([job.value for job in worker.take()], [b"next"])
 
 
 if __name__ == "__main__":

@@ -14,9 +14,6 @@ final class AccessCoordinator: Coordinator {
 
   private var requests: [(id: UInt64, request: AccessChanges)] = []
 
-  /// What revocations have written since there was last room for other commands.
-  private var reserveBytes: UInt64 = 0
-
   var hasRequests: Bool { !requests.isEmpty }
 
   func begin(_ request: AccessChanges, id: UInt64, on host: any CoordinatorHost)
@@ -24,24 +21,9 @@ final class AccessCoordinator: Coordinator {
   {
     try host.requireWritable()
     let bytes = UInt64(request.serialized().count)
-    if host.takesCommands, host.admit(state: bytes, expires: false) {
-      reserveBytes = 0
-    } else {
-      try useReserve(bytes + UInt64(FrameHeader.size), for: request.changes, on: host)
-    }
-    requests.append((id, request))
-  }
-
-  /// Revocations may use the reserve, but must leave it room for the deletion of a log. Those that shrink the state get more.
-  private func useReserve(
-    _ bytes: UInt64, for changes: [AccessChange], on host: any CoordinatorHost
-  ) throws(CommandRefusal) {
-    let table: AccessTable = host.latest.access
-    let shrinks: Bool = changes.allSatisfy { $0.granted.isEmpty && $0.verifiers.isEmpty }
-    guard changes.allSatisfy({ $0.isRevocation(in: table) }),
-      reserveBytes + bytes <= host.window / (shrinks ? 16 : 32)
-    else { throw .diskFull }
-    reserveBytes += bytes
+    let revokes: Bool = request.changes.allSatisfy { $0.isRevocation(in: host.latest.access) }
+    let need: SpaceRequest = .init(revokes ? .free : .add, bytes: bytes, state: bytes)
+    if try host.admit(need, for: request, id: id) { requests.append((id, request)) }
   }
 
   func takeAll() -> [UInt64] { exchange(&requests, with: []).map(\.id) }

@@ -34,8 +34,12 @@ final class GroupCoordinator: Coordinator {
   init(_ limits: GroupLimits) { self.limits = limits }
 
   var hasRequests: Bool { !queue.isEmpty }
-  var addsState: Bool { false }
   var nextBytes: UInt64 { queue.first?.request.recordBytes ?? 0 }
+
+  func isReady(on host: any CoordinatorHost) -> Bool {
+    hasRequests
+      && (nextBytes == 0 || host.answer(to: SpaceRequest(.add, bytes: nextBytes)) != .later)
+  }
 
   // MARK: Timers
 
@@ -110,8 +114,9 @@ final class GroupCoordinator: Coordinator {
       return host.emit(.resolved(id: id, .coordinated(CoordinatorAnswer(outcome))))
     }
     try host.requireWritable()
-    if request.needsRoom(in: host.latest.groups) { try host.requireRoom() }
-    add(request, id: id)
+    if try host.admit(request.space(in: host.latest.groups), for: request, id: id) {
+      add(request, id: id)
+    }
   }
 
   /// Renews the session of the member that makes a request. Returns the answer if it is a heartbeat that changes nothing.
@@ -138,9 +143,10 @@ final class GroupCoordinator: Coordinator {
     host.proposeEntries { (builder: EntryBuilder) -> [PendingEntry] in
       var writer: GroupWriter = GroupWriter(builder, after: host.latest, limits: limits)
       checkTimers(&writer, at: host.now)
-      if !host.delays(records: nextBytes) {
+      if isReady(on: host) {
         outcomes = write(
-          &writer, maxBytes: host.window, admits: { host.admits(records: $0) }, at: host.now)
+          &writer, maxBytes: host.window,
+          admits: { host.answer(to: SpaceRequest(.add, bytes: $0)) != .no }, at: host.now)
       }
       return writer.finish(provingLeadership: !outcomes.isEmpty)
     }

@@ -70,12 +70,15 @@ package struct GroupRequest: Sendable {
     return UInt64(letters + (commit.outputs?.batch.cost ?? 0))
   }
 
-  /// Whether a full disk refuses it. A member may leave during an attempt: the end of its session would count against the record.
-  func needsRoom(in groups: GroupTable) -> Bool {
+  /// Its records ask for their space when they are written.
+  func space(in groups: GroupTable) -> SpaceRequest {
     switch action {
-    case .delete: false
-    case .leave(let id): groups[name]?.slots.contains { $0.owner == id && $0.isAttempting } != true
-    default: true
+    case .delete: groups[name] == nil ? SpaceRequest(.free) : .deletion
+    // The end of its session would count against the record.
+    case .leave(let id)
+    where groups[name]?.slots.contains(where: { $0.owner == id && $0.isAttempting }) == true:
+      .deletion
+    default: SpaceRequest(.advance)
     }
   }
 }

@@ -74,8 +74,9 @@ final class KafkaCoordinator: Coordinator {
   /// Stops all timers. Interrupts the requests that have waited for other members, or need room on the disk.
   func stop(on host: any CoordinatorHost) {
     guard isStarted || hasRequests else { return }
-    let ids = rounds.values.flatMap(\.waiting.values) + queue.filter(\.request.needsRoom).map(\.id)
-    queue.removeAll(where: \.request.needsRoom)
+    let ids =
+      rounds.values.flatMap(\.waiting.values) + queue.filter { !$0.request.isDeletion }.map(\.id)
+    queue.removeAll { !$0.request.isDeletion }
     (rounds, promised, timersDue, sweepDue) = ([:], [:], .never, .never)
     lastSearch = nil
     for id in ids.sorted() { host.emit(.resolved(id: id, .kafkaGroup(.failed(.interrupted)))) }
@@ -122,17 +123,17 @@ final class KafkaCoordinator: Coordinator {
   func begin(_ request: KafkaGroupRequest, id: UInt64, on host: any CoordinatorHost)
     throws(CommandRefusal)
   {
-    guard
-      host.admit(state: UInt64(request.stateBytes), expires: request.addsMember)
-        || request.addsNothing(to: host.latest)
-    else { throw .diskFull }
     if let outcome = hear(request, on: host), host.hasCommittedInTerm {
       return host.emit(.resolved(id: id, .kafkaGroup(outcome)))
     }
     try host.requireWritable()
-    // Every answer costs an entry, so only a request that deletes something may use the reserve.
-    if request.needsRoom || !request.deletes(in: host.latest) { try host.requireRoom() }
-    queue.append((id, request))
+    let bytes: UInt64 = UInt64(request.stateBytes)
+    var need: SpaceRequest =
+      request.deletes(in: host.latest)
+      ? .deletion : SpaceRequest(.advance, bytes: bytes, state: bytes)
+    // The search is too slow for every commit.
+    if host.answer(to: need) == .no, request.addsNothing(to: host.latest) { need.state = 0 }
+    if try host.admit(need, for: request, id: id) { queue.append((id, request)) }
   }
 
   func takeAll() -> [UInt64] { exchange(&queue, with: []).map(\.id) }

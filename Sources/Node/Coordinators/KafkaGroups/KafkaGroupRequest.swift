@@ -33,10 +33,10 @@ package struct KafkaGroupRequest: Sendable {
     (self.name, self.subject, self.claim, self.action) = (name, subject, claim, action)
   }
 
-  var needsRoom: Bool {
+  var isDeletion: Bool {
     switch action {
-    case .delete, .deleteOffsets: false
-    default: true
+    case .delete, .deleteOffsets: true
+    default: false
     }
   }
 

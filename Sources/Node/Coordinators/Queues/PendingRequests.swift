@@ -1,6 +1,7 @@
 import Replication
 
-/// The requests that wait for a write. Outputs may have to wait for room, and only other outputs wait behind them.
+/// The requests that wait for a write. Outputs and results may get *later* from the `SpaceLedger`. Only other
+/// outputs, and the ends of waits, then stay behind them.
 struct PendingRequests {
   typealias Element = (id: UInt64, request: QueueRequest)
 
@@ -24,17 +25,24 @@ struct PendingRequests {
   /// Returns their ids.
   mutating func removeAll() -> [UInt64] { exchange(&requests, with: []).map(\.id) }
 
+  func isReady(on host: any CoordinatorHost) -> Bool {
+    guard let first = requests.first?.request else { return false }
+    return !first.waits(on: host)
+      || requests.contains { $0.request.mayPassOutputs && !$0.request.waits(on: host) }
+  }
+
   /// Removes those that fit in the next write.
   mutating func take(on host: any CoordinatorHost) -> [Element] {
-    var holdsOutputs: Bool = host.delays(records: firstOutputBytes)
+    var holdsOutputs: Bool = false
     var taken: [Element] = []
-    var bytes: UInt64 = 0
+    var (bytes, cost): (UInt64, UInt64) = (0, 0)
     let limit: UInt64 = min(host.window, Self.maxWriteBytes)
     for (id, request) in exchange(&requests, with: []) {
       let size: UInt64 = request.entryBytes
       let fits: Bool = size == 0 || bytes == 0 || bytes + size <= limit
-      if fits, request.mayPassOutputs || !holdsOutputs {
+      if fits, request.mayPassOutputs || !holdsOutputs, !request.waits(on: host, besides: cost) {
         bytes += size
+        cost += request.worker.map { $0.outputBytes + $0.space.cost } ?? 0
         taken.append((id, request))
       } else {
         holdsOutputs = true
@@ -46,14 +54,23 @@ struct PendingRequests {
 }
 
 extension QueueRequest {
-  fileprivate var outputBytes: UInt64 {
-    if case .work(let request) = action { request.outputBytes } else { 0 }
+  /// Nil for a request that only extends a lease, which needs no entry.
+  fileprivate var worker: WorkerRequest? {
+    if case .work(let request) = action, request.purpose != .extend { request } else { nil }
   }
+
+  fileprivate var outputBytes: UInt64 { worker?.outputBytes ?? 0 }
 
   /// About the size of its outputs and errors.
   fileprivate var entryBytes: UInt64 {
-    guard case .work(let request) = action else { return 0 }
-    return request.results.reduce(request.outputBytes) { $0 + $1.noteBytes(hasID: false) }
+    worker.map { $0.results.reduce($0.outputBytes) { $0 + $1.noteBytes(hasID: false) } } ?? 0
+  }
+
+  fileprivate func waits(on host: any CoordinatorHost, besides earlier: UInt64 = 0) -> Bool {
+    guard let worker else { return false }
+    let outputs: SpaceRequest = .init(.add, bytes: worker.outputBytes)
+    return outputs.bytes > 0 && host.answer(to: outputs) == .later
+      || host.answer(to: worker.space, besides: earlier) == .later
   }
 
   /// Whether it may run before earlier requests that wait. The end of a wait must follow its request.

@@ -42,8 +42,9 @@ final class QueueCoordinator: Coordinator {
   var due: Instant { min(queuesDue, timerDue) }
   var gathersUntil: Instant { timing.nextWrite(requests: requests.count) }
   var hasRequests: Bool { !requests.isEmpty }
-  var addsState: Bool { false }
   var nextBytes: UInt64 { requests.nextBytes }
+
+  func isReady(on host: any CoordinatorHost) -> Bool { requests.isReady(on: host) }
 
   // MARK: Requests
 
@@ -238,9 +239,9 @@ final class QueueCoordinator: Coordinator {
     if queue.index.isOutdated(by: write.builder.jobClock, at: now) {
       queue.scanAgain(log, state, limits, last: latest.tail.nextIndex - 1)
     }
-    queue.update(settings, noteBytes: notes.bytes, isDiskFull: write.room.isDiskFull)
+    queue.update(settings, noteBytes: notes.bytes, isDiskFull: write.isDiskFull)
     queue.index.followClock(clock.earliest)
-    let storesResults: Bool = write.room.admits(0, for: .result)
+    let storesResults: Bool = write.storesResults
     if !storesResults || now.since(queue.due) > Self.maxInterval { queue.leases.renewAll(at: now) }
     var edit = QueueEdit(queue, log, state, clock, logTime: logTime, at: now)
     let mark = QueueMark(jobs: log.stableEnd, notes: notes.stableEnd)
@@ -250,9 +251,9 @@ final class QueueCoordinator: Coordinator {
     edit.serveSchedules(among: arrivals, mark, &write)
     edit.serveWorkers(among: arrivals, mark, &write)
     var hasMore: Bool = queue.index.sortJobs(at: clock.earliest, step: limits.scanRecords / 4)
-    if write.takesCommands {
-      let share: Int = max(limits.endedIDs - (endedIDs - ends), limits.endedIDs / queues.count)
-      if edit.cleanIDs(maxIDs: share) { hasMore = true }
+    let share: Int = max(limits.endedIDs - (endedIDs - ends), limits.endedIDs / queues.count)
+    if edit.cleanIDs(maxIDs: share, write) { hasMore = true }
+    if storesResults {
       edit.expireLeases(&write)
       if !settings.isPaused {
         edit.grantJobs(newNoteBytes: notes.bytes - queue.noteBytesBeforeFull, &write)
@@ -260,8 +261,8 @@ final class QueueCoordinator: Coordinator {
       if edit.skipEndedJobs() || queue.index.hasUnreadableFirst(at: clock.earliest) {
         hasMore = true
       }
-      edit.flush(to: &write.builder)
     }
+    edit.flush(to: &write.builder)
     for waiter in queue.waiters.removeExpired(at: now, queue.index) {
       var grant: QueueGrant = waiter.grant
       grant.lacksRoom = edit.lacksRoom

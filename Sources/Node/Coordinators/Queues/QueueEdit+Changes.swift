@@ -13,7 +13,6 @@ extension QueueEdit {
     let index: QueueIndex = queue.index
     var unsure: [JobChangeStep.Candidate] = []
     if case .purge(_, let end) = change.kind {
-      guard change.isDryRun || write.takesCommands else { throw .diskFull }
       // No last note will tell a new leader that they were duplicates.
       guard end <= index.judgedEnd, change.isDryRun || removeDuplicates() else { return false }
       unsure = change.candidates.filter { index.awaitingNotes.contains($0.offset) }
@@ -85,6 +84,7 @@ extension QueueEdit {
   )
     throws(CommandRefusal)
   {
+    guard chosen.isEmpty || write.admit(space(for: kind, of: chosen)) else { throw .diskFull }
     if case .purge = kind {
       for job in takeOut(chosen.compactMap(\.job)) {
         remove(job)
@@ -92,10 +92,6 @@ extension QueueEdit {
       }
       return
     }
-    let errorBytes: Int = kind == .retry ? chosen.reduce(0) { $0 + $1.error.utf8.count } : 0
-    guard
-      write.admit(QueueRoom.noteBytes * UInt64(chosen.count) + UInt64(errorBytes), for: .command)
-    else { throw .diskFull }
     for candidate in chosen {
       if kind != .retry {
         redrive(candidate.offset, discards: kind == .discard, write.builder)
@@ -106,6 +102,20 @@ extension QueueEdit {
         queue.index.schedule.withdraw(job)
         putBack(TakenJob(job.place, id: job.id))
       }
+    }
+  }
+
+  private func space(for kind: JobChangeStep.Kind, of jobs: [JobChangeStep.Candidate])
+    -> SpaceRequest
+  {
+    let notes: UInt64 = Self.noteBytes * UInt64(jobs.count)
+    var runs: Int { 1 + zip(jobs, jobs.dropFirst()).count { $0.offset + 1 != $1.offset } }
+    return switch kind {
+    case .purge: .removal(runs: runs)
+    case .discard: .removal(runs: runs, bytes: notes)
+    case .redrive: SpaceRequest(.advance, bytes: notes)
+    case .retry:
+      SpaceRequest(.advance, bytes: jobs.reduce(notes) { $0 + UInt64($1.error.utf8.count) })
     }
   }
 

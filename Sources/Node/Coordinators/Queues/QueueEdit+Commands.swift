@@ -47,10 +47,10 @@ extension QueueEdit {
     case .list(let list, let from, let limit): return .found(jobs(list, from: from, limit: limit))
     case .cancel(let job):
       guard !queue.index.awaitingNotes.contains(job.place.offset) else { return nil }
-      guard write.admit(QueueRoom.noteBytes, for: .command) else { throw .diskFull }
+      guard write.admit(SpaceRequest(.free, bytes: Self.noteBytes)) else { throw .diskFull }
       return .changed(jobs: cancel(job, write.builder) ? 1 : 0)
     case .freeID(let id, let note, let offset):
-      guard write.admit(QueueRoom.noteBytes, for: .command) else { throw .diskFull }
+      guard write.admit(SpaceRequest(.free, bytes: Self.noteBytes)) else { throw .diskFull }
       return .changed(jobs: free(id, blockedBy: note, of: offset, write.builder) ? 1 : 0)
     case .moment(let selection):
       let haveRun: Bool = [.retrying, .running, .dead].contains(selection)
@@ -250,11 +250,10 @@ extension QueueEdit {
   // MARK: Ids
 
   /// Also removes the last notes whose ids later jobs have taken. Returns whether no duplicate is left.
-  mutating func removeDuplicates() -> Bool {
+  mutating func removeDuplicates(atMost limit: Int = maxRemovals) -> Bool {
     let index: QueueIndex = queue.index
-    drop(index.duplicates.prefix(Self.maxRemovals))
-    index.duplicates =
-      index.duplicates.count > Self.maxRemovals ? index.duplicates.dropFirst(Self.maxRemovals) : []
+    drop(index.duplicates.prefix(limit))
+    index.duplicates = index.duplicates.count > limit ? index.duplicates.dropFirst(limit) : []
     // A later duplicate may be one of the job that has taken the id.
     let nextDuplicate: UInt64 = index.duplicates.first?.offset ?? .max
     while let (note, job) = index.superseded.first, job < nextDuplicate {
@@ -267,14 +266,16 @@ extension QueueEdit {
   /// Removes the duplicates, and then the last notes that no longer block their ids. So a new leader judges each job the same way.
   /// - Parameter maxIDs: the window shrinks to so many ids.
   /// - Returns: whether there is more to remove.
-  mutating func cleanIDs(maxIDs: Int) -> Bool {
+  mutating func cleanIDs(maxIDs: Int, _ write: QueueWrite) -> Bool {
     let index: QueueIndex = queue.index
-    guard removeDuplicates() else { return true }
+    let limit: Int = write.most(upTo: Self.maxRemovals) { .removal(runs: $0) }
+    guard limit > 0 else { return false }
+    guard removeDuplicates(atMost: limit) else { return true }
     if index.judgedEnd >= index.nextJudged.end {
       index.judgedTime = index.nextJudged.time
       index.nextJudged = (log.offsets.upperBound, clock.earliest)
     }
-    for _ in 0..<Self.maxRemovals {
+    for _ in 0..<limit {
       guard let (end, until) = index.ids.oldestEnd, end.logEnd <= index.judgedEnd else {
         return false
       }

@@ -1,8 +1,8 @@
 import ClusterProtocol
 import Jobs
 import LogState
-import Mutants
 import Raft
+import Replication
 
 /// The beginning of leases, and their end without a result.
 extension QueueEdit {
@@ -15,12 +15,12 @@ extension QueueEdit {
     if write.totals.workers > write.limits.workers / 2 { queue.leases.makeRoom(at: now) }
     var jobs: Int = 0
     for (id, busy) in queue.leases.expired(at: now) {
-      guard jobs < Self.maxExpiredJobs, write.room.admits(0, for: .result) else {
+      guard jobs < Self.maxExpiredJobs, write.storesResults else {
         return queue.leases.end(id)
       }
       guard let worker = worker(id) else { continue }
       jobs += 1 + worker.jobCount
-      write.take(Self.leaseBytes + UInt64(worker.jobCount) * 2 * QueueRoom.noteBytes)
+      write.take(Self.leaseBytes + UInt64(worker.jobCount) * 2 * Self.noteBytes)
       expire(worker, busy: busy, &write)
       flushIfLarge(to: &write.builder)
     }
@@ -48,15 +48,21 @@ extension QueueEdit {
   }
 
   /// Gives the due jobs to the workers that wait.
-  /// - Parameter newNoteBytes: as for `QueueRoom.firstAttempts`.
+  /// - Parameter newNoteBytes: by how much the queue's notes have grown since the disks are full.
   mutating func grantJobs(newNoteBytes: UInt64, _ write: inout QueueWrite) {
     var firstAttempts: Int = .max
-    if write.room.isDiskFull, !Mutant.notesTakeAllRoom.isOn {
-      firstAttempts = write.room.firstAttempts(newNoteBytes: newNoteBytes, running: running)
+    if write.isDiskFull {
+      // A retry's note replaces an earlier one, but each first attempt may add one.
+      let others: Int = running
+      firstAttempts = write.most(upTo: write.limits.runningJobs) { (count: Int) -> SpaceRequest in
+        var request: SpaceRequest = .init(.advance)
+        request.notes = newNoteBytes + UInt64(others + count - 1) * Self.shortNoteBytes
+        return request
+      }
     }
     var mustSuspectsWait: Bool = false
     while !queue.waiters.isEmpty, write.totals.running < write.limits.runningJobs,
-      write.room.admits(0, for: .result)
+      write.storesResults
     {
       let hasOthers: Bool = firstDue(onlyRetries: firstAttempts == 0) != nil
       let suspect = mustSuspectsWait || queue.index.suspects.isEmpty ? nil : takeSuspect(write)

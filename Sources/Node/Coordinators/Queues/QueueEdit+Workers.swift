@@ -14,6 +14,10 @@ import Replication
 extension QueueEdit {
   /// About the size of a worker in an entry.
   static let leaseBytes: UInt64 = 128
+  /// The size of a note without its error.
+  static let noteBytes: UInt64 = 96
+  /// The most that it takes on a full disk, where its error is cut.
+  static let shortNoteBytes: UInt64 = 256
 
   mutating func serveWorkers(
     among arrivals: [(id: UInt64, action: QueueRequest.Action)], _ mark: QueueMark,
@@ -41,7 +45,11 @@ extension QueueEdit {
     guard request.purpose != .extend else {
       return write.answer(id, .work(extend(key, request, write)))
     }
-    guard write.admit(Self.leaseBytes, for: .result) else { throw .diskFull }
+    // If the whole has waited in vain, some of its results may still fit.
+    let isAdmitted: Bool = write.admit(request.space)
+    guard isAdmitted || write.admit(SpaceRequest(.advance, bytes: Self.leaseBytes)) else {
+      throw .diskFull
+    }
     if let old = worker(key), old.isVoid(in: write.histories.current) {
       expire(old, busy: 0, &write)
     }
@@ -49,7 +57,7 @@ extension QueueEdit {
     if let known = worker(key) {
       let isRepeat: Bool = request.receipt == known.previousReceipt
       if request.receipt == known.receipt || isRepeat && Mutant.repeatTakesNewJobs.isOn {
-        try settle(known, request, &grant, &write)
+        try settle(known, request, isAdmitted: isAdmitted, &grant, &write)
       } else if isRepeat, request.purpose == .leave {
         // The worker has not seen these jobs.
         for job in known.held { returnToFront(job, mark: known.keptMark) }
@@ -88,7 +96,7 @@ extension QueueEdit {
     guard var known = worker(key), known.receipt == request.receipt, !known.jobs.isEmpty,
       !known.isVoid(in: write.histories.current)
     else { return QueueGrant(receipt: request.receipt, hasLeaseEnded: true) }
-    if let lease = request.leaseMs, lease != known.leaseMs, write.room.admits(0, for: .result) {
+    if let lease = request.leaseMs, lease != known.leaseMs, write.storesResults {
       known.leaseMs = lease
       store(known, continues: true)
     }
@@ -99,7 +107,7 @@ extension QueueEdit {
 
   /// Stores the results, and gives back the worker's other jobs. If it throws, the worker keeps the jobs that have not ended.
   private mutating func settle(
-    _ worker: QueueWorker, _ request: WorkerRequest, _ grant: inout QueueGrant,
+    _ worker: QueueWorker, _ request: WorkerRequest, isAdmitted: Bool, _ grant: inout QueueGrant,
     _ write: inout QueueWrite
   ) throws(CommandRefusal) {
     let appends: [AppendBatch.AtomicRequest] = request.outputs?.requests ?? []
@@ -111,14 +119,15 @@ extension QueueEdit {
     guard !worker.jobs.isEmpty else { return }
     var held = [UInt64: TakenJob](worker.held.map { ($0.place.offset, $0) }) { first, _ in first }
     var accepted: [JobVerdict] = request.results.filter { held[$0.offset] != nil }
-    if write.room.isDiskFull { accepted = accepted.map(\.withShortError) }
+    if write.isDiskFull { accepted = accepted.map(\.withShortError) }
     grant.notAccepted.removeAll { held[$0] != nil }
     var refusal: CommandRefusal? = try refusal(of: accepted, in: request, by: worker.id, &write)
     let storesOutputs: Bool = refusal == nil
     var stored: [AppendBatch.AtomicRequest] = []
     for result in accepted where storesOutputs || !result.needsRoomForRecords {
       guard let job = held[result.offset] else { continue }
-      guard write.admit(result.noteBytes(hasID: job.id != .missing), for: .result) else {
+      let note: UInt64 = result.noteBytes(hasID: job.id != .missing)
+      guard isAdmitted || note == 0 || write.admit(SpaceRequest(.advance, bytes: note)) else {
         refusal = .diskFull
         continue
       }
@@ -135,7 +144,7 @@ extension QueueEdit {
       if rest.jobCount < worker.jobCount { store(rest) }
       throw refusal
     }
-    write.take(UInt64(rest.jobCount) * QueueRoom.noteBytes)
+    write.take(UInt64(rest.jobCount) * QueueEdit.noteBytes)
     // A worker that never answers a job must not get it again and again, before all others.
     for job in rest.held {
       let mark: Mark = worker.keptMark
@@ -156,7 +165,7 @@ extension QueueEdit {
     _ write: inout QueueWrite
   ) throws(CommandRefusal) -> CommandRefusal? {
     guard results.contains(where: \.needsRoomForRecords) else { return nil }
-    guard write.admit(records: request.outputBytes) else { return .diskFull }
+    guard write.admit(SpaceRequest(.add, bytes: request.outputBytes)) else { return .diskFull }
     let appends: [AppendBatch.AtomicRequest] = request.outputs?.requests ?? []
     var unlimited: Set<UInt64> = [log.id]
     func failure(_ some: [JobVerdict]) -> LogFailure? {
@@ -215,25 +224,42 @@ extension JobVerdict {
   fileprivate var withShortError: JobVerdict {
     switch kind {
     case .handled: self
-    case .failed(let text): JobVerdict(offset, .failed(QueueRoom.shortened(text)))
-    case .crashed(let text): JobVerdict(offset, .crashed(QueueRoom.shortened(text)))
-    case .rejected(let text): JobVerdict(offset, .rejected(QueueRoom.shortened(text)))
+    case .failed(let text): JobVerdict(offset, .failed(Self.shortened(text)))
+    case .crashed(let text): JobVerdict(offset, .crashed(Self.shortened(text)))
+    case .rejected(let text): JobVerdict(offset, .rejected(Self.shortened(text)))
     case .retryAfter(let pause, let text):
-      JobVerdict(offset, .retryAfter(milliseconds: pause, QueueRoom.shortened(text)))
+      JobVerdict(offset, .retryAfter(milliseconds: pause, Self.shortened(text)))
     }
+  }
+
+  private static func shortened(_ error: String) -> String {
+    var bytes: UInt64 = QueueEdit.noteBytes
+    return String(
+      error.prefix { (character: Character) -> Bool in
+        bytes += UInt64(character.utf8.count)
+        return bytes <= QueueEdit.shortNoteBytes
+      })
   }
 
   /// About the size of the note that it adds.
   func noteBytes(hasID: Bool) -> UInt64 {
     switch kind {
-    case .handled: hasID ? QueueRoom.noteBytes : 0
+    case .handled: hasID ? QueueEdit.noteBytes : 0
     case .failed(let text), .crashed(let text), .rejected(let text), .retryAfter(_, let text):
-      QueueRoom.noteBytes + UInt64(text.utf8.count)
+      QueueEdit.noteBytes + UInt64(text.utf8.count)
     }
   }
 }
 
 extension WorkerRequest {
+  /// For its lease and its results, without their outputs. Errors count as cut, since they are if space is short.
+  var space: SpaceRequest {
+    let bytes: UInt64 = results.reduce(QueueEdit.leaseBytes) {
+      $0 + min($1.noteBytes(hasID: true), QueueEdit.shortNoteBytes)
+    }
+    return SpaceRequest(.advance, bytes: bytes)
+  }
+
   /// About the disk space of its outputs.
   var outputBytes: UInt64 { UInt64(outputs?.batch.maxEntryBytes ?? 0) }
 }

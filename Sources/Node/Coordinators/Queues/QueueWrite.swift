@@ -10,9 +10,8 @@ struct QueueWrite {
   private(set) var outcomes: [(id: UInt64, outcome: CommandOutcome)] = []
   let host: any CoordinatorHost
   let histories: Histories
-  /// Whether there is room for entries that free space.
-  let takesCommands: Bool
-  private(set) var room: QueueRoom
+  /// Whether records are refused.
+  let isDiskFull: Bool
   /// All queues of this leader, by their ids.
   let queues: [UInt64: ServedQueue]
   let limits: QueueLimits
@@ -28,10 +27,8 @@ struct QueueWrite {
     var seen: Set<String> = []
     return Set(names.filter { !seen.insert($0).inserted })
   }()
-  /// The bytes of outputs so far.
-  private var recordBytes: UInt64 = 0
-  /// By how much schedules have grown so far.
-  private var stateBytes: UInt64 = 0
+  /// The cost of the requests so far.
+  private var taken: UInt64 = 0
 
   init(
     _ builder: EntryBuilder, after state: ReplicatedState, on host: any CoordinatorHost,
@@ -39,10 +36,8 @@ struct QueueWrite {
   ) {
     self.queues = queues
     (self.builder, self.host, self.limits) = (builder, host, limits)
-    (histories, totals, takesCommands) = (state.histories, state.queues.totals, host.takesCommands)
-    room = QueueRoom(
-      takesCommands ? host.commandRoom : 0, allowance: host.commandAllowance,
-      isDiskFull: !host.admits(records: 0))
+    (histories, totals) = (state.histories, state.queues.totals)
+    isDiskFull = host.answer(to: SpaceRequest(.add)) == .no
   }
 
   /// Whether all servers store a schedule's creator, and its fields from `setAt` on.
@@ -51,29 +46,24 @@ struct QueueWrite {
   /// A number that no receipt of an earlier write has, in any history.
   var newReceipt: UInt64 { histories.number(of: builder.nextIndex) }
 
-  /// Takes room for so many bytes of records, if the disks have it.
-  mutating func admit(records bytes: UInt64) -> Bool {
-    guard host.admits(records: recordBytes + bytes) else { return false }
-    recordBytes += bytes
+  /// Whether a worker's result could be stored.
+  var storesResults: Bool { host.answer(to: SpaceRequest(.advance), besides: taken) == .now }
+
+  /// Takes the space for a request, if the ledger grants it. Records have waited for their turn in `PendingRequests`.
+  mutating func admit(_ request: SpaceRequest) -> Bool {
+    let answer: SpaceAnswer = host.answer(to: request, besides: taken)
+    guard answer == .now || answer == .later && request.use == .add else { return false }
+    taken += request.cost
     return true
   }
 
-  /// Takes room for more replicated state, if the disks have it.
-  mutating func admit(state bytes: UInt64) -> Bool {
-    guard bytes == 0 || host.admit(state: stateBytes + bytes, expires: false) else { return false }
-    stateBytes += bytes
-    return true
-  }
+  /// Counts what follows from something that was admitted.
+  mutating func take(_ bytes: UInt64) { taken += bytes }
 
-  /// Takes room for notes or leases, if that leaves the margin of their use.
-  mutating func admit(_ bytes: UInt64, for use: QueueRoom.Use) -> Bool {
-    guard room.admits(bytes, for: use) else { return false }
-    room.take(bytes)
-    return true
+  /// As in `CoordinatorHost`, after the requests so far.
+  func most(upTo limit: Int, _ request: (Int) -> SpaceRequest) -> Int {
+    host.most(upTo: limit, besides: taken, request)
   }
-
-  /// Takes room for what follows from something that was admitted.
-  mutating func take(_ bytes: UInt64) { room.take(bytes) }
 
   /// The queue, and those whose workers wait for space in it, also by way of others. Their limits do not apply to its outputs,
   /// or none of them would ever shrink.

@@ -142,8 +142,10 @@ extension QueueEdit {
     _ old: QueueSchedule?, with new: QueueSchedule, _ write: inout QueueWrite
   ) throws(CommandRefusal) {
     let growth: Int = new.bytes - (old?.bytes ?? 0)
-    guard write.admit(state: UInt64(max(0, growth)) + (old == nil ? Self.scheduleBytes : 0)),
-      write.admit(Self.scheduleBytes + UInt64(new.bytes), for: .command)
+    let added: UInt64 = UInt64(max(0, growth)) + (old == nil ? Self.scheduleBytes : 0)
+    let use: SpaceRequest.Use = new.deletes ? .free : added > 0 ? .add : .advance
+    guard
+      write.admit(SpaceRequest(use, bytes: Self.scheduleBytes + UInt64(new.bytes), state: added))
     else { throw .diskFull }
     write.totals.scheduleBytes += growth
     write.totals.schedules += old == nil ? 1 : new.deletes ? -1 : 0
@@ -212,7 +214,7 @@ extension QueueEdit {
   private mutating func use(
     _ next: UInt64, of old: QueueSchedule, addingTo jobs: inout [Record], _ write: inout QueueWrite
   ) -> Bool {
-    guard write.admit(Self.scheduleBytes, for: .firstAttempt) else { return false }
+    guard write.admit(SpaceRequest(.advance, bytes: Self.scheduleBytes)) else { return false }
     var schedule: QueueSchedule = old
     let present: UInt64 = clock.earliest / Self.second
     if ScheduleTimer(next: next, since: old.since).isFalse(by: clock) {
@@ -224,7 +226,7 @@ extension QueueEdit {
       switch lastJob(of: old) {
       case .unknown: return false
       case .active(let offset):
-        if makeDue(offset) { write.take(QueueRoom.noteBytes) }
+        if makeDue(offset) { write.take(Self.noteBytes) }
         schedule.skipped += 1
       case .inactive:
         guard (try? addJob(of: &schedule, at: next, to: &jobs, &write)) != nil else { return false }
@@ -260,7 +262,7 @@ extension QueueEdit {
       throw .schedule(.job(failure))
     }
     let size: UInt64 = Self.scheduleBytes + UInt64(schedule.bytes)
-    guard write.takesCommands, write.admit(records: size),
+    guard write.admit(SpaceRequest(.add, bytes: size)),
       let end = write.builder.find(log.name)?.end
     else { throw .diskFull }
     let definition: ScheduleDefinition = schedule.definition ?? .init()

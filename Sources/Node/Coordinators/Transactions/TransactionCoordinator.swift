@@ -42,12 +42,9 @@ final class TransactionCoordinator: Coordinator {
       // The client learns nothing from this, so it needs no commit.
       return host.emit(.resolved(id: id, Self.answer(.failed(.staleConnection))))
     }
-    // Every answer costs an entry, so only a request that ends a transaction may use the reserve.
-    if !request.ends(known) || Mutant.endNeedsSpace.isOn {
-      try host.requireRoom()
-      guard host.admit(state: UInt64(request.stateBytes), expires: false) else { throw .diskFull }
-    }
-    queue.append((id, request))
+    var need: SpaceRequest = request.space(for: known)
+    if Mutant.endNeedsSpace.isOn, need.use == .free { need = SpaceRequest(.add) }
+    if try host.admit(need, for: request, id: id) { queue.append((id, request)) }
   }
 
   func takeAll() -> [UInt64] { exchange(&queue, with: []).map(\.id) }

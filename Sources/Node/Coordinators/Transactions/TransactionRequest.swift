@@ -1,5 +1,6 @@
 import ClusterProtocol
 package import LogState
+import Replication
 
 /// A request about one transactional id of Kafka's clients.
 package struct TransactionRequest: Sendable {
@@ -59,6 +60,13 @@ package struct TransactionRequest: Sendable {
     guard case .end(let commits) = action, let head = transaction?.head else { return false }
     let isDone: Bool = commits ? head.status == .committed : head.status != .open
     return producer == head.claim && !head.hasTimedOut && isDone
+  }
+
+  func space(for transaction: Transaction?) -> SpaceRequest {
+    if ends(transaction) { return .deletion }
+    // A timeout or an earlier copy may have come first. The producer still has to learn how its transaction has ended.
+    if case .end = action { return SpaceRequest(.free) }
+    return SpaceRequest(.advance, state: UInt64(stateBytes))
   }
 
   package func ends(_ transaction: Transaction?) -> Bool {

@@ -9,8 +9,8 @@ package struct SpacePlan: Sendable {
   package let full: UInt64
   package let low: UInt64
   package let reserve: ReserveSizes
-  /// How much of `full` commands may use. The rest is for deletions, elections and changes of members.
-  package let allowance: UInt64
+  /// Half of what `full` has beyond the reserve. `SpaceLedger` hands out both halves.
+  package let margin: UInt64
   /// The most bytes of records that may wait for their commit. The reserve can store them, and then a deletion.
   package let window: UInt64
   /// By how much the replicated state may grow before the reserve has to.
@@ -43,7 +43,7 @@ package struct SpacePlan: Sendable {
     let reserved: UInt64 = reserve.total
     full = max(mark, reserved * 5 / 4)
     low = marks.low.bytes(of: total)
-    allowance = (full - reserved) / 2
+    margin = (full - reserved) / 2
     window = mark == 0 ? 1 << 60 : max(1, entries / 2)
   }
 

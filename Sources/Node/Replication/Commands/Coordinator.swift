@@ -12,8 +12,6 @@ package protocol Coordinator: AnyObject {
 
   /// Whether requests wait for `write`.
   var hasRequests: Bool { get }
-  /// Whether one of them may have passed `CoordinatorHost.admit`.
-  var addsState: Bool { get }
   /// The most disk space that the records of the first one take.
   var nextBytes: UInt64 { get }
   /// When `write` must be called even without requests.
@@ -23,6 +21,8 @@ package protocol Coordinator: AnyObject {
 
   /// Queues a request, or answers it at once.
   func begin(_ request: Request, id: UInt64, on host: any CoordinatorHost) throws(CommandRefusal)
+  /// Whether `write` would take a request. Others may wait for disk space.
+  func isReady(on host: any CoordinatorHost) -> Bool
   /// Removes the queued requests, which the replica refuses, and returns their ids.
   func takeAll() -> [UInt64]
   /// Starts or stops timers. Called before `write`, in the turn of an election, and then regularly.
@@ -47,10 +47,10 @@ package protocol CoordinatorRead: AnyObject, Sendable {
 }
 
 extension Coordinator {
-  package var addsState: Bool { hasRequests }
   package var nextBytes: UInt64 { 0 }
   package var due: Instant { .never }
   package var gathersUntil: Instant { .zero }
+  package func isReady(on host: any CoordinatorHost) -> Bool { hasRequests }
   package func updateTimers(on host: any CoordinatorHost) {}
   package func stop(on host: any CoordinatorHost) {}
   package func applied(changing logs: [UInt64], on host: any CoordinatorHost) {}
@@ -88,18 +88,36 @@ package protocol CoordinatorHost: AnyObject {
 
   var takesCommands: Bool { get }
   var window: UInt64 { get }
-  var commandRoom: UInt64 { get }
-  var commandAllowance: UInt64 { get }
   func requireWritable() throws(CommandRefusal)
-  func requireRoom() throws(CommandRefusal)
-  func admit(state bytes: UInt64, expires: Bool) -> Bool
-  func admits(records bytes: UInt64) -> Bool
-  func delays(records bytes: UInt64) -> Bool
+  func answer(to request: SpaceRequest, besides earlier: UInt64) -> SpaceAnswer
+  func admit(_ need: SpaceRequest, for request: any Sendable, id: UInt64) throws(CommandRefusal)
+    -> Bool
 
   func propose(_ kind: FrameKind, _ body: some ProtobufMessage)
   func proposeEntries(_ build: (EntryBuilder) -> [PendingEntry])
   func answerWhenCommitted(_ outcomes: [(id: UInt64, outcome: CommandOutcome)])
   func emit(_ effect: ReplicaEffect?)
+}
+
+extension CoordinatorHost {
+  package func answer(to request: SpaceRequest) -> SpaceAnswer { answer(to: request, besides: 0) }
+
+  /// The largest count up to `limit` whose request gets *now*; 0 if none does.
+  package func most(upTo limit: Int, besides earlier: UInt64 = 0, _ request: (Int) -> SpaceRequest)
+    -> Int
+  {
+    var (low, high): (Int, Int) = (0, limit)
+    while low < high {
+      // Nearly always, all fit.
+      let count: Int = high == limit ? limit : high - (high - low) / 2
+      if answer(to: request(count), besides: earlier) == .now {
+        low = count
+      } else {
+        high = count - 1
+      }
+    }
+    return low
+  }
 }
 
 /// An outcome or refusal whose type only a coordinator and its callers know.

@@ -14,17 +14,12 @@ final class CursorQueue: Coordinator {
   init(_ limits: SubjectLimits = SubjectLimits()) { self.limits = limits }
 
   var hasRequests: Bool { !changes.isEmpty }
-  var addsState: Bool { changes.contains { $0.change.topic != nil } }
 
   func begin(_ change: CursorChange, id: UInt64, on host: any CoordinatorHost)
     throws(CommandRefusal)
   {
-    if change.stateBytes > 0, !change.onlyMovesOffsets(in: host.latest) {
-      guard host.admit(state: UInt64(change.stateBytes), expires: false) else { throw .diskFull }
-    }
     try host.requireWritable()
-    if change.nextOffset != nil { try host.requireRoom() }
-    add(change, id)
+    if try host.admit(change.space(in: host.latest), for: change, id: id) { add(change, id) }
   }
 
   func add(_ change: CursorChange, _ id: UInt64) { changes.append((id, change)) }
@@ -138,8 +133,12 @@ extension CursorChange {
     return each * (topic?.offsets.count ?? 0)
   }
 
-  /// Whether it adds nothing after all. Such a change may let retention free space.
-  fileprivate func onlyMovesOffsets(in state: ReplicatedState) -> Bool {
-    partitions(in: state.logs).allSatisfy { state.cursors[name, of: $0] != nil }
+  fileprivate func space(in state: ReplicatedState) -> SpaceRequest {
+    guard nextOffset != nil else { return .deletion }
+    let bytes: UInt64 = UInt64(stateBytes)
+    let adds: Bool =
+      bytes > 0 && partitions(in: state.logs).contains { state.cursors[name, of: $0] == nil }
+    let own: Int = 40 + name.utf8.count + subject.utf8.count + metadata.utf8.count
+    return SpaceRequest(.advance, bytes: max(bytes, UInt64(own)), state: adds ? bytes : 0)
   }
 }

@@ -18,16 +18,9 @@ final class LogQueue: Coordinator {
 
   func begin(_ request: LogRequest, id: UInt64, on host: any CoordinatorHost) throws(CommandRefusal)
   {
-    let old: NamedLog? = host.latest.logs[request.name]
-    let added: UInt64 = UInt64(request.stateBytes(of: old))
-    let rewritten: UInt64 = old.map { request.rewrittenBytes(of: $0) } ?? 0
-    // Settings may use the reserve, but must leave it room for a deletion.
-    if added > 0 || rewritten > host.window / 8 {
-      guard host.admit(state: added + rewritten / 2, expires: false) else { throw .diskFull }
-    }
     try host.requireWritable()
-    if request.needsRoom { try host.requireRoom() }
-    add(request, id)
+    let need: SpaceRequest = request.space(for: host.latest.logs[request.name])
+    if try host.admit(need, for: request, id: id) { add(request, id) }
   }
 
   func add(_ request: LogRequest, _ id: UInt64) { requests.append((id, request)) }
@@ -64,21 +57,25 @@ final class LogQueue: Coordinator {
 }
 
 extension LogRequest {
-  /// Whether a full disk refuses it. The others can lead to free space.
-  fileprivate var needsRoom: Bool {
-    if case .create = action { true } else { settings.partitions > 0 }
-  }
-
-  /// The size of the entry that changes a topic's settings. It repeats all of them for each partition.
-  fileprivate func rewrittenBytes(of log: NamedLog) -> UInt64 {
-    switch action {
-    case .update, .close: UInt64(log.partitions) * UInt64(16 + log.settings.serialized().count)
-    case .create, .truncate, .delete: 0
+  fileprivate func space(for old: NamedLog?) -> SpaceRequest {
+    let added: UInt64 = UInt64(stateBytes(of: old))
+    switch (action, old) {
+    case (.create, nil): return SpaceRequest(.add, state: added)
+    case (.create, _): return SpaceRequest(.advance)
+    case (_, nil): return SpaceRequest(.free)
+    case (.truncate, _), (.delete, _): return .deletion
+    case (.update, let old?), (.close, let old?):
+      // The entry repeats all settings for each partition. Shorter limits free space.
+      let bytes: UInt64 =
+        UInt64(max(1, old.partitions)) * UInt64(16 + old.settings.serialized().count)
+      return added > 0
+        ? SpaceRequest(.add, bytes: bytes, state: added)
+        : SpaceRequest(.free, bytes: bytes, state: bytes)
     }
   }
 
   /// About the most that it adds to the replicated state.
-  fileprivate func stateBytes(of old: NamedLog?) -> Int {
+  private func stateBytes(of old: NamedLog?) -> Int {
     var new: LogSettings
     switch (action, old) {
     case (.create(let settings, _), nil): new = settings

@@ -7,10 +7,13 @@ package import Raft
 struct CoordinatorWork {
   /// How often a leader lets all of them update their timers, in nanoseconds. It does not wake up for that.
   static let updateInterval: UInt64 = 20_000_000
+  static let maxPostponed: Int = 10_000
 
   var hasRequests: Bool = false
   var due: Instant = .never
   var nextUpdate: Instant = .never
+  /// The requests that have got *later* from the `SpaceLedger`, in their order.
+  var postponed: [(id: UInt64, request: any Sendable, need: SpaceRequest)] = []
 
   mutating func add(_ coordinator: any Coordinator) {
     hasRequests = hasRequests || coordinator.hasRequests
@@ -21,6 +24,7 @@ struct CoordinatorWork {
 extension Replica {
   func coordinate(_ request: any Sendable, id: UInt64) throws(CommandRefusal) {
     guard core.role == .leader else { throw .raft(.notLeader(core.leader)) }
+    if !work.postponed.isEmpty { resumePostponed() }
     do throws(CommandRefusal) {
       for coordinator in coordinators {
         if try coordinator.accept(request, id: id, on: self) { return work.add(coordinator) }
@@ -33,20 +37,46 @@ extension Replica {
     preconditionFailure("no coordinator takes \(request)")
   }
 
+  /// Asks the ledger for the space of a request that `begin` has got. Throws on *no*. Returns false on *later*: the request
+  /// then comes to `begin` again.
+  package func admit(_ need: SpaceRequest, for request: any Sendable, id: UInt64)
+    throws(CommandRefusal) -> Bool
+  {
+    if !work.hasRequests { space.ledger.queuesEmptied() }
+    switch answer(to: need) {
+    case .now:
+      space.ledger.admit(need)
+      return true
+    case .later where work.postponed.count < CoordinatorWork.maxPostponed:
+      work.postponed.append((id, request, need))
+      work.nextUpdate = now
+      return false
+    case .later, .no: throw .diskFull
+    }
+  }
+
+  private func resumePostponed() {
+    guard let first = work.postponed.first, answer(to: first.need) != .later else { return }
+    var waiting: [(id: UInt64, request: any Sendable, need: SpaceRequest)] = []
+    for (id, request, _) in exchange(&work.postponed, with: []) {
+      do throws(CommandRefusal) { try coordinate(request, id: id) } catch {
+        effects.append(.resolved(id: id, .refused(error)))
+      }
+      waiting += exchange(&work.postponed, with: [])
+    }
+    work.postponed = waiting
+  }
+
   /// Time at which `runCoordinators` has something to write.
   var coordinatorsDue: Instant {
     guard case let next = nextSend, next < .never else { return .never }
     var due: Instant = core.canPropose && !diskQueue.isBlocked ? work.due : .never
     if work.hasRequests {
-      for coordinator in coordinators where isReady(coordinator) {
+      for coordinator in coordinators where coordinator.isReady(on: self) {
         due = min(due, max(now, coordinator.gathersUntil))
       }
     }
     return max(due, next)
-  }
-
-  private func isReady(_ coordinator: any Coordinator) -> Bool {
-    coordinator.hasRequests && !delays(records: coordinator.nextBytes)
   }
 
   /// - Parameters:
@@ -55,7 +85,15 @@ extension Replica {
   func runCoordinators(maySend: Bool, hasRecords: Bool) {
     let updatesAll: Bool = work.nextUpdate <= now
     guard updatesAll || work.hasRequests || work.due <= now else { return }
-    if updatesAll { work.nextUpdate = now + CoordinatorWork.updateInterval }
+    if updatesAll {
+      if !work.hasRequests { space.ledger.queuesEmptied() }
+      let isShort: Bool =
+        answer(to: SpaceRequest(.advance)) != .now
+        || coordinators.contains { $0.hasRequests && !$0.isReady(on: self) }
+      space.ledger.noteShortage(isShort, at: now)
+      resumePostponed()
+      work.nextUpdate = now + CoordinatorWork.updateInterval
+    }
     (work.hasRequests, work.due) = (false, .never)
     for coordinator in coordinators {
       if updatesAll || coordinator.hasRequests || coordinator.due <= now {
@@ -69,7 +107,7 @@ extension Replica {
     coordinator.updateTimers(on: self)
     do throws(CommandRefusal) {
       try requireWritable()
-      guard maySend, coordinator.due <= now || isReady(coordinator) else { return }
+      guard maySend, coordinator.due <= now || coordinator.isReady(on: self) else { return }
       coordinator.write(on: self)
     } catch {
       for id in coordinator.takeAll() { effects.append(.resolved(id: id, .refused(error))) }
@@ -96,6 +134,10 @@ extension Replica {
 
   func stopCoordinators() {
     for coordinator in coordinators { coordinator.stop(on: self) }
+    for (id, _, _) in exchange(&work.postponed, with: []) {
+      effects.append(.resolved(id: id, .refused(.raft(.notLeader(core.leader)))))
+    }
+    space.ledger.noteShortage(false, at: now)
     work.due = .never
     work.nextUpdate = core.role == .leader ? now : .never
   }

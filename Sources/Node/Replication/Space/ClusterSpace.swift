@@ -118,15 +118,6 @@ struct ClusterSpace {
     return fitting + awaited >= quorum || responding < quorum
   }
 
-  /// The most bytes of commands for which `hasMajority` holds.
-  func commandRoom(appended: UInt64) -> UInt64 {
-    guard !hasMajority(appended: appended, where: { _ in false }) else { return .max }
-    return peers.reduce(0) { (most: UInt64, peer: Peer) -> UInt64 in
-      let bytes: UInt64 = room(peer, appended).commands
-      return bytes > most && hasMajority(appended: appended) { $0.commands >= bytes } ? bytes : most
-    }
-  }
-
   /// Whether a commit would have to wait for a voter that lags, or use one for which `fits` is false. The room of the first
   /// says little: it has older entries to store.
   func needsLaggingVoter(appended: UInt64, isCurrent: (NodeID) -> Bool, where fits: (Room) -> Bool)

@@ -56,29 +56,21 @@ extension Replica {
   /// As in `SpaceLedger`.
   package var window: UInt64 { space.ledger.window }
 
-  /// How many bytes of commands this disk takes, and those of a majority.
-  package var commandRoom: UInt64 {
-    min(room.commands, space.cluster.commandRoom(appended: space.ledger.appended))
-  }
-
-  /// As `SpacePlan.allowance`; 0 if the disk reports no size.
-  package var commandAllowance: UInt64 { space.ledger.allowance }
-
-  package func admits(records bytes: UInt64) -> Bool {
-    space.ledger.admits(records: bytes, own: room)
-  }
-
-  /// Whether a coordinator's records have room, but must wait for earlier ones.
-  package func delays(records bytes: UInt64) -> Bool {
-    guard bytes > 0, admits(records: bytes) else { return false }
+  /// Asks the ledger, and admits nothing.
+  package func answer(to request: SpaceRequest, besides earlier: UInt64) -> SpaceAnswer {
+    guard !diskQueue.isBlocked else { return .no }
     // Plain appends keep to the window by themselves. If they counted here, they could hold up a large commit for ever.
-    let pending: Int = states.pending.reduce(0) { $1.body.isEmpty ? $0 : $0 + $1.header.frameBytes }
-    return space.ledger.delays(records: bytes, uncommitted: UInt64(pending)) {
-      core.hasCommitted($0)
-    }
+    return space.ledger.answer(
+      to: request, besides: earlier,
+      uncommitted: states.pending.reduce(0) {
+        $1.body.isEmpty ? $0 : $0 + UInt64($1.header.frameBytes)
+      }
+    ) { core.hasCommitted($0) }
   }
 
-  var admitsNextWrite: Bool { admits(records: appends.nextBytes) }
+  var admitsNextWrite: Bool {
+    !diskQueue.isBlocked && space.ledger.admits(records: appends.nextBytes)
+  }
 
   var nextWriteWaits: Bool {
     space.ledger.delays(records: appends.nextBytes, uncommitted: unstoredBytes) {
@@ -86,22 +78,16 @@ extension Replica {
     }
   }
 
-  /// Throws unless there is room for a command that frees nothing.
-  package func requireRoom() throws(CommandRefusal) {
-    guard space.ledger.admitsCommand(own: room, core) else { throw .diskFull }
+  /// For a command that cannot wait. A producer gets its id on a full disk, so that its first write tells it why it fails.
+  func requireRoom() throws(CommandRefusal) {
+    let answer: SpaceAnswer = answer(to: SpaceRequest(.advance))
+    // A new leader takes all voters to lag.
+    guard answer == .now || answer == .later && !core.hasCommittedInTerm else { throw .diskFull }
   }
 
-  /// Whether neither `requireWritable` nor `requireRoom` throws.
+  /// Whether consumers can move on. Their timers stand still while they cannot.
   package var takesCommands: Bool {
-    core.canPropose && space.ledger.admitsCommand(own: room, core) && !lacksMajorityWithSpace
-  }
-
-  /// As in `SpaceLedger`. For requests whose share of the replicated state is multiplied by partitions or members.
-  package func admit(state bytes: UInt64, expires: Bool) -> Bool {
-    guard bytes > 0 else { return true }
-    if !coordinators.contains(where: { $0.addsState }) { space.ledger.queuesEmptied() }
-    let own: Room = room
-    return space.ledger.admit(state: bytes, expires: expires, own: own)
+    core.canPropose && answer(to: SpaceRequest(.advance)) == .now && !lacksMajorityWithSpace
   }
 
   /// Called at the end of each turn.

@@ -95,7 +95,7 @@ final class SpaceControl {
   /// The voters with enough room to lead; none unless they are a majority.
   func successors(nextBytes: UInt64) -> [NodeID] {
     // With less, the successor would be full at once, too.
-    let least = max(nextBytes, ledger.last?.plan.allowance ?? 0)
+    let least = max(nextBytes, ledger.last?.plan.margin ?? 0)
     return cluster.successors(withRoomFor: least, appended: ledger.appended)
   }
 

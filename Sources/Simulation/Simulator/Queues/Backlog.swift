@@ -17,14 +17,14 @@ struct Backlog {
   /// The notes of one job in five with this result need more than the disks keep for commands.
   static let postponement: JobVerdict.Kind = .retryAfter(
     milliseconds: UInt32(idWindowMs), String(repeating: "not now ", count: 100))
-  /// How long full disks may refuse all commits of a cursor, in nanoseconds. It is shorter than the id window.
+  /// How long full disks may hold up the commits of cursors, in nanoseconds. It is shorter than the id window.
   private static let patience: UInt64 = 2 * Plan.second
 
   private let book: JobBook
   /// Otherwise the jobs themselves fill the disks.
   private let isCompressed: Bool
   private let hasIDs: Bool
-  private var cursorRefusedSince: UInt64?
+  private var shortSince: UInt64?
 
   init(_ book: JobBook, seed: UInt64) {
     self.book = book
@@ -39,7 +39,9 @@ struct Backlog {
       let creation = LogRequest(StateKind.log, .create(LogSettings(), ifNotExists: true))
       return [QueueCall(.changeLog(creation))]
     }
-    guard leader.admits(records: 1), !checker.queues.isEmpty else { return [] }
+    guard leader.answer(to: SpaceRequest(.add, bytes: 1)) != .no, !checker.queues.isEmpty else {
+      return []
+    }
     let call = QueueCall()
     let batch = AppendBatch()
     if now < Self.lastJob, !isCompressed || checker.places.count < Self.compressedJobs {
@@ -56,13 +58,10 @@ struct Backlog {
   }
 
   /// Checks that the queue leaves room for the commands of other clients.
-  mutating func checkCursor(_ outcome: CommandOutcome, at now: UInt64) throws {
-    if case .cursor = outcome { cursorRefusedSince = nil }
-    guard outcome == .refused(.diskFull) else { return }
-    let since: UInt64 = cursorRefusedSince ?? now
-    cursorRefusedSince = since
-    if now > since + Self.patience {
-      throw Breach("queues: no commands: a cursor is refused for \((now - since) / 1_000_000) ms")
+  mutating func checkMargin(_ leader: Replica<SimulatedDisk>, at now: UInt64) throws {
+    shortSince = leader.answer(to: SpaceRequest(.advance)) == .now ? nil : shortSince ?? now
+    if let shortSince, now > shortSince + Self.patience {
+      throw Breach("queues: no commands: cursors wait for \((now - shortSince) / 1_000_000) ms")
     }
   }
 

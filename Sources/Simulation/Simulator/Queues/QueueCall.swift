@@ -18,7 +18,7 @@ final class QueueCall: AppendCaller {
     let clusterTime: UInt64?
     let term: UInt64
     let applied: UInt64
-    /// Whether the disks had room for commands, beyond the margins that queues leave to others.
+    /// Whether the disks had half of their margin left.
     let hadRoom: Bool
     /// Whether the server had only the checked changes of the queue.
     let wasCurrent: Bool

@@ -28,7 +28,7 @@ struct ScheduleOperator {
     checker.queues.values.sorted { $0.id < $1.id }.flatMap { queue -> [QueueCall] in
       let isFull: Bool =
         queue.jobs.values.count(where: \.isDead) >= queue.settings.effective.maxJobs
-        || !leader.admits(records: 1 << 10)
+        || leader.answer(to: SpaceRequest(.add, bytes: 1 << 10)) == .no
       let commands: [ScheduleCommand] =
         hasFaults
         ? changes(of: queue)

@@ -16,11 +16,14 @@ extension Simulation {
       max(nodes[leader].pausedUntil, nodes[leader].stalledUntil) > now || nodes[leader].slowness > 0
         || mayRot(leader)
         || nodes[leader].replica?.takesCommands == false
-        || nodes[leader].replica?.admits(records: 0) == false
+        || nodes[leader].replica?.answer(to: SpaceRequest(.add)) == .no
     {
       noteTrouble(until: now + QueueClients.interval)
     }
     checkQueues()
+    if let replica = leader.flatMap({ nodes[$0].replica }) {
+      do { try queues?.backlog?.checkMargin(replica, at: now) } catch { oracle.fail("\(error)") }
+    }
     let running: [Replica<SimulatedDisk>] = nodes.compactMap {
       $0.pausedUntil <= now ? $0.replica : nil
     }

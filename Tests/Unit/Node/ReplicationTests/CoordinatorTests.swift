@@ -250,6 +250,7 @@ import Testing
   @Test func `a group can be deleted when there is no room for commands`() throws {
     _ = try join()
     limitDisks(room: -Group.fullBytes / 2)
+    cluster.losePatience()
     #expect(isRefusedAsFull(.reset(position: 10)))
     try ask(.delete)
     #expect(state.groups.isEmpty)
@@ -259,6 +260,7 @@ import Testing
     let (owner, idle) = (try join(), try join())
     try ask(commit(slots[0], to: 0) { $0.isAttempt = true })
     limitDisks(room: -Group.fullBytes / 2)
+    cluster.losePatience()
     #expect(isRefusedAsFull(commit(slots[0], to: 1) { $0.record = nil }))
     #expect(isRefusedAsFull(.leave(member: idle)))
     #expect(!isRefusedAsFull(.leave(member: owner)))

@@ -39,6 +39,9 @@ extension Group {
     self[number].prepareSpace()
   }
 
+  /// Lets so much time pass that commits stop waiting for space.
+  func losePatience() { run(milliseconds: SpaceLedger.patience / 1_000_000 + 500) }
+
   /// Lets another program take the last byte, and all that becomes free.
   func besiege(_ number: Int) { disks[number - 1].volume?.appetite = .max }
 

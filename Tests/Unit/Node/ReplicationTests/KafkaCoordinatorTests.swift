@@ -136,7 +136,7 @@ extension RetentionDefaults {
   @Test func `members keep their partitions while the disks are full`() {
     formPair()
     for node in 1...3 { cluster.limit(node, room: -Group.fullBytes / 2) }
-    cluster.run(milliseconds: 2_000)
+    cluster.losePatience()
     for action in [commit(5), .delete(logs: []), .deleteOffsets(["default"])] {
       ask(action, "a", 2)
       #expect(cluster.outcomes[lastID] == .refused(.diskFull))

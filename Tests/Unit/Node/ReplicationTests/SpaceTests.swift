@@ -10,7 +10,7 @@ import Testing
 
 /// Rule 39 in a cluster: what the leader admits, who leads, and when cursors lose their hold.
 @Suite struct SpaceTests {
-  @Test func `records stop first, then commands, and deletions never`() throws {
+  @Test func `records stop first, commits wait for a while, and deletions go on`() throws {
     let (group, leader) = try Group.withLogs(3)
     func limitFollowers(room: Int) {
       for number in 1...3 where number != leader { group.limit(number, room: room) }
@@ -18,13 +18,21 @@ import Testing
     }
     let commands: [Command] = [
       .changeCursor(CursorChange(name: "c", nextOffset: 0)), .initProducer(subject: "", name: ""),
-      .changeLog(LogRequest("new", .create(LogSettings(), ifNotExists: true))),
+      .changeLog(LogRequest("kept", .create(LogSettings(), ifNotExists: true))),
     ]
     limitFollowers(room: -1)
     #expect(!group.append(to: ["gone"]))
     #expect(
+      group.changeLog("new", .create(LogSettings(), ifNotExists: true)) == .refused(.diskFull))
+    #expect(
       commands.allSatisfy { ![nil, .refused(.diskFull)].contains(group.request($0, of: leader)) })
     limitFollowers(room: -25_000)
+    #expect(
+      group.request(.changeCursor(CursorChange(name: "waits", nextOffset: 0)), of: leader) == nil)
+    limitFollowers(room: -1)
+    #expect(group[leader].applied.cursors["waits", of: 0] != nil)
+    limitFollowers(room: -25_000)
+    group.losePatience()
     #expect(commands.allSatisfy { group.request($0, of: leader) == .refused(.diskFull) })
     #expect(group.changeLog("gone", .delete) == .done)
   }

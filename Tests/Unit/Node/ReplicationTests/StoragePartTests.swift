@@ -21,10 +21,9 @@ import Testing
     return space
   }
 
-  @Test func `records need room on the leader and on a current majority`() {
-    expect(space([0, 500]).ledger.admits(records: 50, own: .unlimited), true)
-    expect(space([0, 0]).ledger.admits(records: 50, own: .unlimited), false)
-    expect(space([500, 500]).ledger.admits(records: 50, own: .nothing), false)
+  @Test func `records need room on a current majority`() {
+    expect(space([0, 500]).ledger.admits(records: 50), true)
+    expect(space([0, 0]).ledger.admits(records: 50), false)
     expect(space([0, 500]).ledger.delays(records: 50, uncommitted: 50) { _ in true }, false)
     expect(space([0, 500]).ledger.delays(records: 50, uncommitted: 51) { _ in true }, true)
     expect(space([0, 500]).ledger.delays(records: 50, uncommitted: 0) { $0 != node(3) }, true)

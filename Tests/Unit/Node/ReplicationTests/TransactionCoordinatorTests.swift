@@ -122,6 +122,12 @@ import Testing
     }
   }
 
+  @Test func `a commit that comes after the timeout gets its answer on full disks`() {
+    for node in 1...3 { cluster.limit(node, room: -Group.fullBytes / 2) }
+    cluster.losePatience()
+    #expect(ask(.end(commits: true)) == .failed(.fenced))
+  }
+
   @Test func `the sequences of an open transaction are not forgotten`() throws {
     let id = try #require(producer).id
     let stamps = [id, id + 1].map { (producer: UInt64) -> ProducerBatches in

@@ -1,0 +1,61 @@
+"""Disks that another program has filled pass from the previous release to this one, and back. A deletion frees them each time.
+
+    upgrade_full_disks.py --old FOLDER
+"""
+
+# no test: `make test-upgrade` runs it
+
+import argparse
+import os
+import pathlib
+import sys
+
+from harness import checks, servers
+from harness.checks import equal, within
+from harness.storage import ext4
+from harness.storage.smalldisks import LONG, MIB, small_disks
+
+check = checks.Checks()
+
+
+def restart_on_full_disks(disks, programs):
+    for node, ballast in zip(disks.nodes, disks.ballast, strict=True):
+        equal(node.terminate(), 0, "exit code")
+        ballast.fill()
+    os.environ["DISTLOG_BIN_DIR"] = str(programs)
+    disks.start()
+
+
+@check
+def a_full_disk_keeps_its_reserve_through_an_upgrade_and_back(old, new):
+    with small_disks("tmpfs", MIB, (24, 24, 24)) as disks:
+        os.environ["DISTLOG_BIN_DIR"] = old
+        disks.start()
+        for name in "quiet", "first", "second":
+            disks.client.create(name)
+        # Each segment keeps a record, so that cleaning has to copy it.
+        kept = []
+        for name in ["first"] * 5 + ["second"] * 5:
+            disks.write(name, 1)
+            kept += disks.write("quiet", 0.02)
+        disks.expect_everywhere("quiet", kept)
+        for programs, name in (new, "first"), (old, "second"):
+            restart_on_full_disks(disks, programs)
+            disks.client.delete(name)
+            within(LONG, lambda: disks.accepts(""), f"writes resume without the log {name}")
+            disks.expect_everywhere("quiet", kept)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("--old", required=True)
+    options = parser.parse_args()
+    if not ext4.inside_own_mounts(as_root=False):
+        print("NOT TRIED: no tmpfs can be mounted here")
+        return 0
+    checks.give_up_after(300)
+    return check.run(options.old, pathlib.Path(servers.program("distlogd")).parent)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
