@@ -152,7 +152,8 @@ import Testing
       }
       group.cutPower(1, fate, calls: last - disk.calls)
       for path in group.disks[0].paths where path.hasSuffix(".zeros") {
-        #expect(group.disks[0].bytes(of: path).allSatisfy { $0 == 0 }, "\(path) after \(calls) calls")
+        let isZero = group.disks[0].bytes(of: path).allSatisfy { $0 == 0 }
+        #expect(isZero, "\(path) after \(calls) calls")
       }
       try group.start(1)
       try expectWhole(group)
