@@ -76,7 +76,7 @@ def other_input_is_refused_and_changes_nothing(cluster: kafkas.Cluster) -> None:
         ("more than once", "POST /v1/stream/b", None, {"Stream-Closed": "true", "stream-closed": "false"}),
         ("did you mean offset?", "GET /v1/stream/b?ofset=1"), ("needs view=", "GET /v1/stream/b?encoding=base64"),
         ("only one of", "GET /v1/stream/b?offset=0&tail=1"), ("only one of", "GET /v1/stream/b?time=2020-01-01T00:00:00Z&tail=1"),
-        ("/v1/keys", "GET /v1/stream/b?key=k&tail=1"), ("needs partitions=all", "GET /v1/stream/b?onLost=skip"),
+        ("needs partitions=all", "GET /v1/stream/b?onLost=skip"),
         ("long-poll", "GET /v1/stream/b?offset=-1&live=sse&timeout=9"),
         ("long-poll", "GET /v1/stream/b?view=records&live=sse&limit=9"),
         ("live=sse", "GET /v1/stream/b", None, {"Last-Event-ID": "0"}),
@@ -160,8 +160,8 @@ def a_queue_of_json_takes_only_json(cluster: kafkas.Cluster) -> None:
 
 
 @check
-def an_offset_beside_a_producer_waits_for_level_11(_: kafkas.Cluster) -> None:
-    """A leader of 1.5 would ignore the offset."""
+def an_index_and_an_offset_beside_a_producer_wait_for_level_11(_: kafkas.Cluster) -> None:
+    """A leader of 1.5 would ignore them."""
     with servers.Workspace() as workspace:
         with tarfile.open(releasedfolders.FIXTURES / "level-10.tar.gz") as archive:
             archive.extractall(workspace.path)
@@ -169,6 +169,8 @@ def an_offset_beside_a_producer_waits_for_level_11(_: kafkas.Cluster) -> None:
         stream = Stream(server, name="counted").having()
         answer = web.ask(stream.port, "POST", "/v1/records/counted?expectedOffset=0", '{"value":"v"}', PRODUCER, stream.tls)
         equal((answer.reason(), stream.get().body), ("FEATURE_LEVEL", b""))
+        answer = web.ask(stream.port, "PUT", "/v1/stream/new", None, {"Distlog-Index": "true"}, stream.tls)
+        equal(answer.reason(), "FEATURE_LEVEL")
 
 
 if __name__ == "__main__":

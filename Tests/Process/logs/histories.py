@@ -11,6 +11,8 @@ import sys
 from grpc import StatusCode as Code
 from harness import checks, servers
 from harness.checks import equal, true, within
+from harness.clients import pythonlibrary
+from harness.clients.httprecords import ask
 from harness.clients.logclient import Client
 from harness.clients.stubs import expect, log_pb2 as pb
 from harness.kafka import kafkas
@@ -132,6 +134,21 @@ def a_history_ends_at_the_first_record_of_its_stop_time(cluster):
         asked = {"keys": [b"a"], "start": pb.START_OFFSET, "offset": 1, "stop": pb.STOP_TIMESTAMP,
                  "stop_timestamp_unix_nano": 40 * 10**16}
         equal([offsets(client, log, **asked), offsets(client, log, **asked, backward=True)], [[1, 3], [3, 1]], log)
+
+
+@check
+def http_and_the_command_line_get_the_last_three_of_a_key(cluster):
+    node = cluster.leader()
+    client = Client(node)
+    ask(node, "PUT", "stream/by-http", status=201, headers={"Distlog-Index": "true"})
+    with pythonlibrary.connect(node) as library:
+        library.create_log("by-python", index=True)
+        library.create_log("by-scan")
+        equal([library.describe_log(log).is_indexed for log in ("by-http", "by-python", "by-scan")], [True, True, False])
+    for log in "by-http", "by-scan":
+        write(client, log, *[event(b"a" if number < 10 and number % 2 else b"b") for number in range(20)])
+        equal([record["offset"] for record in ask(node, "GET", f"stream/{log}?view=records&key=a&tail=3")], [5, 7, 9])
+        equal(cluster.client("tail", log, "-n", "3", "--key-filter", "a", "--format", "%o").split(), [b"5", b"7", b"9"])
 
 
 @check

@@ -49,9 +49,6 @@ struct StreamQuery {
       guard mode != .sse || !has("timeout") && !(has("limit") && view != nil) else {
         throw .badRequest("neither timeout nor limit ends live=sse: use live=long-poll")
       }
-      guard !has("key") || !has("tail") else {
-        throw .badRequest("tail counts the records of all keys: /v1/keys has the latest of one key")
-      }
     }
   }
 

@@ -160,9 +160,12 @@ extension HTTPFrontend {
         "Stream-Expires-At is in the past: it is \(CalendarTime.format(service.core.clock())) now")
     }
     let type = MediaType.essence(of: request.contentType)
-    if let config = request.creates, config.partitions > 0 || config.setsCompaction {
+    if let config = request.creates,
+      config.partitions > 0 || config.setsCompaction || config.index != .unspecified
+    {
       guard size == 0, !request.closes else {
-        let what: String = config.partitions > 0 ? "Distlog-Partitions" : "settings of compaction"
+        let other: String = config.setsCompaction ? "settings of compaction" : "Distlog-Index"
+        let what: String = config.partitions > 0 ? "Distlog-Partitions" : other
         throw .badRequest("a PUT with \(what) can have neither a body nor Stream-Closed")
       }
       return create(request.log, config, service, reply, caller)
