@@ -68,6 +68,16 @@ def a_server_before_1_5_is_named_and_gets_no_request(cluster: clusters.Cluster) 
 
 
 @check
+def a_level_below_10_vouches_for_no_server(cluster: clusters.Cluster) -> None:
+    """After a rolling upgrade from 1.4 by mistake, the last list may be a new server's, and the leader an old server."""
+    with leading(cluster, has_schedules=False) as leader, \
+            pythonlibrary.connect(cluster.nodes[0], at=leader, timeout=HANG) as client:
+        leader.level = 9
+        raises(distlog.DistlogError, lambda: client.create_log("a"), "runs a version before 1.5")
+        equal(set(leader.calls), {"GetServers", "ListSchedules"})
+
+
+@check
 def a_new_field_is_refused_until_the_level_has_risen(cluster: clusters.Cluster) -> None:
     with leading(cluster, has_schedules=True) as leader, mock.patch.dict(versions.NEW_FIELDS, ZONES), \
             pythonlibrary.connect(cluster.nodes[0], at=leader, timeout=HANG) as client:

@@ -112,7 +112,7 @@ class Cluster:
         connection = channel.ready() or await channel.connect(timeout)
         title: str | None = versions.new_field(request)
         try:
-            if not self._level and connection not in self._supported:
+            if self._level < versions.FLOOR and connection not in self._supported:
                 await self._probe(server, timeout)
                 self._supported.add(connection)
             if title:  # the level may have risen meanwhile
@@ -120,6 +120,8 @@ class Cluster:
                 answer: Any = await self._unary(self._leader or server, GET_SERVERS, question, timeout, timeout, None)
                 self._level = answer.feature_level
         except DistlogError as error:
+            if self._unready and error.reason == "DEADLINE_EXCEEDED":  # as in `call`: it may wait for its leader
+                raise self._unready.with_traceback(None) from None
             if leaves_doubt(error):
                 raise DistlogError(StatusCode.UNAVAILABLE, "UNREACHABLE", f"{server} did not answer: {error}") from None
             raise

@@ -14,6 +14,7 @@ from .messages import Message
 from .types import DistlogError
 
 LEVEL: int = 11
+FLOOR: int = 10  # a cluster of this level has no server before 1.5
 # Servers before 2.0 tell their version only to callers with the right `cluster.read`. So the client calls this method, which
 # 1.5 has added, without naming a queue. Any answer but UNIMPLEMENTED shows that the server has the method.
 PROBE: str = "/log.v1.Queues/ListSchedules"
