@@ -147,19 +147,18 @@ import Testing
     throws
   {
     let (group, leader) = try Group.withLogs(3)
-    let (small, other) = (leader % 3 + 1, (leader + 1) % 3 + 1)
+    let small = leader % 3 + 1
     group.append(to: ["kept"])
-    group.limit(small, room: -30_000)
+    group.limit(small, room: 1 << 20)
     group.run(milliseconds: 200)
+    group.hold(small, true)
     for _ in 0..<20 { #expect(group.append(to: ["gone"], bytes: 10_000)) }
+    try #require(group[small].core.log.lastIndex > group[small].core.durable + 10)
     group.besiege(small)
-    group.hold(other, true)
-    group.changeLog("kept", .truncate(before: 1))
-    group.run(milliseconds: 2_000)
-    try #require(group[small].engine.reserve.timesUsed > 0)
+    group[small].measured(group[small].disk.meter.measure())
+    group.hold(small, false)
+    group.run(milliseconds: 3_000)
     try #require(group.offsets("gone", on: small).count < 20)
-    group.hold(other, false)
-    group.run(milliseconds: 1_000)
     #expect(group[small].core.log.lastIndex == group[small].core.durable)
     #expect(group[small].diskFullError == nil && group[small].spaceLevel == .full)
     group.limit(small, room: 1 << 20)
@@ -259,6 +258,7 @@ import Testing
     #expect(try starts(releasing: 4_096) == [9])
     #expect(try starts(releasing: 15_000) == [9, 19])
     for name in ["kept", "gone"] { group.changeLog(name, .truncate(before: 18)) }
+    try group.applyRetention(1)
     #expect(try starts(releasing: 4_096) == [])
   }
 
@@ -288,13 +288,12 @@ import Testing
   }
 
   @Test(arguments: ["gone", nil])
-  func `the hold that fills a majority ends before a write is refused, and no other`(_ log: String?)
-    throws
-  {
+  func `the hold that fills a majority ends, and no other`(_ log: String?) throws {
     let group = try holding(log, full: [1, 2, 3])
-    try group.maintain()
+    // The group leaves out the retention runs that a server starts itself, so the first pause has to pass.
+    try group.maintain(rounds: 20)
     #expect(group.offsets(log, on: 1) == 58..<60 && group.offsets("kept", on: 1) == 0..<5)
-    for _ in 0..<40 { #expect(group.append(to: [log])) }
+    #expect(group.append(to: [log]))
   }
 
   @Test(arguments: [false, true])

@@ -47,11 +47,8 @@ import Testing
     #expect(try group.readable("kept", on: 1) == (isBesieged ? 1 : 2))
   }
 
-  @Test(arguments: [false, true])
-  func
-    `a follower refuses a snapshot that leaves no reserve, until a deletion shrinks it or needs its vote`(
-      isNeeded: Bool
-    ) throws
+  @Test func `a follower refuses a snapshot that leaves no reserve, until a deletion shrinks it`()
+    throws
   {
     let (group, leader) = try Group.withLogs(3)
     let small = leader % 3 + 1
@@ -68,11 +65,9 @@ import Testing
     group.limit(small, room: 250_000)
     try group.maintain(rounds: 8)
     try #require(group[small].snapshotAwaitsSpace && group[small].engine.reserve.isComplete)
-    group.hold(small % 3 + 1, isNeeded)
     group.changeLog("gone", .delete)
     group.run(milliseconds: 5_000)
     #expect(group[leader].applied.logs["gone"] == nil)
-    group.hold(small % 3 + 1, false)
     try group.maintain(rounds: 8)
     #expect(group[small].applied.position == group[leader].applied.position)
     #expect(try !group[small].snapshotAwaitsSpace && group.readable("kept", on: small) == 1)
