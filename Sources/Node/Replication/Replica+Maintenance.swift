@@ -44,6 +44,7 @@ extension Replica {
   /// Handles the result of the effect `maintain`.
   package func finish(_ result: MaintenanceResult, at now: Instant) -> [ReplicaEffect] {
     within(now) {
+      space.jobEnded(result, at: self.now)
       maintain(.returned(result))
       maintain(.ended(result))
     }
@@ -57,7 +58,11 @@ extension Replica {
     while let task = maintenance.dueTask(applied: committedIndex, at: now) {
       if task == .packing { forgetNeedlessSnapshot() }
       maintain(.due(task))
-      if task == .retention { space.retentionBegan(at: now) }
+      if task == .retention {
+        space.ledger.hasHolds = hasHolds
+        space.ledger.notePause(at: now)
+        space.retentionBegan(at: now)
+      }
     }
   }
 

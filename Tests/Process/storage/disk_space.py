@@ -10,6 +10,7 @@ after each deletion. ext4 needs root, tmpfs a user namespace; without, the scrip
 # long: --disk tmpfs
 
 import argparse
+import concurrent.futures
 import contextlib
 import shutil
 import sys
@@ -17,7 +18,7 @@ import time
 
 import grpc
 
-from harness import checks
+from harness import checks, maintenance
 from harness.checks import equal, true, within
 from harness.clients import stubs
 from harness.clients.logclient import Client, request
@@ -135,13 +136,52 @@ def the_longest_idle_consumer_loses_its_records_before_a_write_is_refused(option
         disks.write("idle", 8)
         equal(disks.client.offsets("idle")[0], 0, "the log's start while there is room")
         disks.client.create("busy")
-        for _ in range(12):
-            disks.write("busy", 1)
-            # Real disks take longer to fill than cleaning takes to look at them.
-            within(LONG, disks.has_cleaned, "the servers have cleaned")
+        disks.write("busy", 12)
+        within(LONG, disks.has_cleaned, "the servers have cleaned")
         equal(disks.client.offsets("idle"), (8 * 66 - 1, 8 * 66), "what is left for the idle consumer")
         disks.cluster.client("consume", "--log", "idle", "--from", "cursor:slow", code=11, says="no longer kept")
         disks.expect_everywhere("slow", unread)
+
+
+@check
+def a_writer_that_is_faster_than_cleaning_waits_for_the_holds_to_end(options):
+    segment = options.segment_mib * MIB
+    with small_disks(options.disk, segment, (16,), "--storage-full", str(8 * segment)) as disks:
+        disks.start()
+        disks.client.create("held", retention_records=1, retain_for_cursors=log_pb2.TOGGLE_ON)
+        commit(disks, "held", 0)
+        maintenance.await_idle(disks.nodes)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            with maintenance.paused(disks.nodes):
+                writer = pool.submit(disks.write, "held", 10)
+                within(LONG, lambda: writer.done() or disks.alarms("DISK_FULL"), "the writer reaches the limit")
+            writer.result()
+        true(disks.client.offsets("held")[0] > 0, "the hold has ended")
+
+
+@check
+def no_further_hold_ends_before_a_majority_has_cleaned(options):
+    segment = options.segment_mib * MIB
+    with small_disks(options.disk, segment, (32, 16, 16), "--storage-full", str(8 * segment)) as disks:
+        disks.start()
+        leader, followers = disks.nodes[:1], disks.nodes[1:]
+        disks.client.create("witness", retention_records=1)
+        for name in "idle", "slow":
+            disks.client.create(name, retention_records=1, retain_for_cursors=log_pb2.TOGGLE_ON)
+            commit(disks, name, 0)
+        unread = disks.write("slow", 2.5)
+        with contextlib.ExitStack() as stack:
+            with maintenance.paused(leader):
+                disks.write("idle", 4)
+                maintenance.await_idle(followers)
+                stack.enter_context(maintenance.paused(followers))
+            # The leader runs retention about once a second, and may end holds every three.
+            for end in range(2, 16, 2):
+                disks.client.produce("witness", b"1", b"2")
+                within(LONG, lambda end=end: disks.client.offsets("witness")[0] == end - 1, "retention has run")
+        within(LONG, lambda: disks.client.offsets("idle")[0] > 0, "the first hold ends")
+        maintenance.await_idle(disks.nodes)
+        equal(disks.client.offsets("slow"), (0, len(unread)), "what is left for the second consumer")
 
 
 @check

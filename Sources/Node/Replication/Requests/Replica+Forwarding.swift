@@ -14,7 +14,9 @@ extension Replica {
       return .refusal(leaderFailure ?? .fenced(reason: "\(error)"))
     }
     if core.role == .leader {
-      if core.canPropose { return admitsNextWrite ? .log : .refusal(diskFullFailure) }
+      if core.canPropose {
+        return admitsNextWrite || awaitsRelease ? .log : .refusal(diskFullFailure)
+      }
     } else if !core.membership.contains(id) || leaderAbsence != nil {
       return .refusal(leaderFailure ?? .noLeader)
     }

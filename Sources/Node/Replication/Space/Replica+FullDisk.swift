@@ -102,7 +102,25 @@ extension Replica {
   var spaceReport: SpaceReport {
     var report: SpaceReport = space.report(isBlocked: diskQueue.isBlocked, isExhausted: isExhausted)
     if snapshotAwaitsSpace { report.isBlocked = true }
+    // With named logs, a packing run follows each retention run. An old result must not cost another consumer its records.
+    if report.isExhausted, applied.logs.wasUsed, space.cleaningLags(at: now) {
+      report.isExhausted = false
+    }
     return report
+  }
+
+  /// As in `SpaceLedger`. Too slow for every turn.
+  var hasHolds: Bool {
+    let (state, defaults): (ReplicatedState, RetentionDefaults) = (applied, retention)
+    guard !defaults.retainsWhenFull, !maintenance.evicts(at: state.featureLevel) else {
+      return false
+    }
+    if defaults.retainsForCursors || state.settings.retainForCursors > 0 { return true }
+    // Many logs are searched only when the answer matters.
+    if state.logs.count > 1_000, !space.isLowAnywhere { return true }
+    func holds(_ log: NamedLog) -> Bool { !log.belongsToQueue && log.settings.retainForCursors > 0 }
+    return defaults.bytes > 0 || defaults.age > 0
+      ? state.logs.all.contains(where: holds) : state.logs.limited.contains(where: holds)
   }
 
   /// As in `SpaceReport`.

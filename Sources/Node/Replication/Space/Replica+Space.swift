@@ -72,6 +72,11 @@ extension Replica {
     !diskQueue.isBlocked && space.ledger.admits(records: appends.nextBytes)
   }
 
+  /// As in `SpaceLedger`, if this leader can commit the end of holds.
+  var awaitsRelease: Bool {
+    space.ledger.awaitsRelease && !diskQueue.isBlocked && !lacksMajorityWithSpace
+  }
+
   var nextWriteWaits: Bool {
     space.ledger.delays(records: appends.nextBytes, uncommitted: unstoredBytes) {
       core.hasCommitted($0)

@@ -12,6 +12,9 @@ final class SpaceControl {
     case transfer(to: NodeID)
   }
 
+  /// In nanoseconds.
+  private static let releasePause: UInt64 = 3_000_000_000
+
   var ledger = SpaceLedger()
   /// The entry of the `StateAhead` for which the reserve is planned.
   var plannedAhead: UInt64?
@@ -23,6 +26,10 @@ final class SpaceControl {
   private var nextHandOver = Instant.zero
   /// Until then, no further holds end, unless cleaning has found work since the last ones did.
   private var nextRelease: Instant = .zero
+  /// Whether the current retention run may end holds.
+  private var isReleasing: Bool = false
+  /// When the last packing run ended.
+  private var lastCleaning: Instant = .zero
   /// Whether free space was near its limit at the end of the last turn.
   var wasScarce: Bool = false
   private let defaults: UInt32
@@ -63,6 +70,7 @@ final class SpaceControl {
   func update(_ membership: Membership, isExhausted: Bool, at now: Instant) -> Bool {
     let before: Bool = cluster.isExhausted
     cluster.update(membership, isExhausted: isExhausted, timeout: timeout, at: now)
+    ledger.notePause(at: now)
     if !cluster.isExhausted { nextRelease = .zero }
     return cluster.isExhausted && !before
   }
@@ -110,6 +118,20 @@ final class SpaceControl {
 
   /// The servers get time to learn what this run deletes, before more holds end.
   func retentionBegan(at now: Instant) {
-    if bytesToRelease(at: now) > 0 { nextRelease = now + 3_000_000_000 }
+    isReleasing = bytesToRelease(at: now) > 0
+    if isReleasing { nextRelease = now + Self.releasePause }
+  }
+
+  func jobEnded(_ result: MaintenanceResult, at now: Instant) {
+    if case .packing = result { lastCleaning = now }
+    // The run itself may have taken that time.
+    if isReleasing, case .retention(.success(.moveStarts)) = result {
+      nextRelease = now + Self.releasePause
+    }
+  }
+
+  /// Whether cleaning is too slow to tell, within `releasePause`, if the holds that have ended free enough.
+  func cleaningLags(at now: Instant) -> Bool {
+    ledger.hasHolds && now.since(lastCleaning) > Self.releasePause / 3 * 2
   }
 }

@@ -11,7 +11,8 @@ import Raft
 /// needs space to do so. A disk that was filled to its last byte could never be emptied. So the space below `storage.full`
 /// is handed out in this order, as it shrinks:
 ///
-/// 1. At `storage.full`, the class `add` gets *no*. Its last write may take half of the first margin.
+/// 1. At `storage.full`, the class `add` gets *no*. Its last write may take half of the first margin. If consumers hold records
+///    that may be deleted for space, it first gets *later*, for at most `patience`: a writer can be faster than cleaning.
 /// 2. The first margin is for the class `advance`. Commits and results only append, but they let retention and cleaning free
 ///    more than they take. When the margin is used up, they get *later*, and wait for cleaning. After `patience` they get *no*.
 ///    What stays on disk must not take the margin for good: the replicated state grows only into its first half, and a
@@ -32,7 +33,7 @@ import Raft
 /// A request needs room on the leader and on a majority of the voters, whose reports are in `cluster`. It gets *later* while
 /// that majority includes a voter that lags, or the commit would use the reserve of a full one.
 package struct SpaceLedger: Sendable {
-  /// How long the class `advance` waits for cleaning, in nanoseconds.
+  /// How long a request waits for cleaning, in nanoseconds.
   package static let patience: UInt64 = 10_000_000_000
   /// A queue's new notes leave so many times their size to others.
   private static let leftForEachNoteByte: UInt64 = 3
@@ -58,6 +59,10 @@ package struct SpaceLedger: Sendable {
   private var unreported: UInt64 = 0
   /// Since when the class `advance` waits, and whether that is longer than `patience`.
   private var shortage: (since: Instant, isLasting: Bool)?
+  /// The same for the class `add`.
+  private var pause: (since: Instant, isLasting: Bool)?
+  /// Whether consumers may have holds that end near `storage.full`.
+  var hasHolds: Bool = false
 
   // Parts of `last`, which is slow to copy.
   private var covered: (state: StateSize, headroom: UInt64)?
@@ -96,7 +101,7 @@ package struct SpaceLedger: Sendable {
     case .add:
       guard fits({ $0.takes(records: queued + earlier + request.bytes) && $0.records > lasting })
       else {
-        return .no
+        return awaitsRelease ? .later : .no
       }
       let waits: Bool = delays(
         records: request.bytes, uncommitted: uncommitted(), isCurrent: isCurrent)
@@ -120,9 +125,12 @@ package struct SpaceLedger: Sendable {
   /// The part of `answer` that says *no* to records.
   func admits(records bytes: UInt64) -> Bool { fits { $0.takes(records: queued + bytes) } }
 
+  /// Whether records that `admits` refuses wait instead, for the space that the end of holds may free.
+  var awaitsRelease: Bool { hasHolds && pause?.isLasting != true && !admits(records: 0) }
+
   /// The part of `answer` that says *later* to them.
   func delays(records bytes: UInt64, uncommitted: UInt64, isCurrent: (NodeID) -> Bool) -> Bool {
-    uncommitted > 0 && uncommitted + bytes > window
+    uncommitted > 0 && uncommitted + bytes > window || awaitsRelease
       || needsLaggingVoter(isCurrent) { $0.takes(records: bytes) }
   }
 
@@ -137,6 +145,12 @@ package struct SpaceLedger: Sendable {
   mutating func noteShortage(_ isShort: Bool, at now: Instant) {
     let since: Instant = shortage?.since ?? now
     shortage = isShort ? (since, now.since(since) >= Self.patience) : nil
+  }
+
+  /// Call regularly. It limits how long `awaitsRelease` is true.
+  mutating func notePause(at now: Instant) {
+    let since: Instant = pause?.since ?? now
+    pause = admits(records: 0) ? nil : (since, now.since(since) >= Self.patience)
   }
 
   /// Whether `hasRoom` is true for this leader's disk, and for those of a majority.
@@ -173,7 +187,7 @@ package struct SpaceLedger: Sendable {
   mutating func add(_ entry: PendingEntry, logs: Int) -> Bool {
     let (before, half, wasCovered) = (room.commands, measuredRoom.commands / 2, debt == 0)
     let bytes: UInt64 = UInt64(entry.header.frameBytes)
-    if !entry.body.isEmpty { charge(bytes, state: UInt64(entry.body.count)) }
+    if entry.body.isEmpty { pause = nil } else { charge(bytes, state: UInt64(entry.body.count)) }
     appended += bytes
     growth.add(entry, logs: logs)
     updateRoom()
