@@ -318,9 +318,9 @@ let tests: [Target] = [
     products: nio + logging + [.product(name: "NIOEmbedded", package: "swift-nio")]),
   test(
     "Unit/Node", "LogOperationsTests",
-    uses: "Protobuf", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "LogState",
-    "Maintenance", "Replication", "Coordinators", "ReplicaAccess", "ReplicaRunner", "LogOperations",
-    "TestSupport", "LocalServer",
+    uses: "Protobuf", "Terms", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving",
+    "LogState", "Maintenance", "Replication", "Coordinators", "ReplicaAccess", "ReplicaRunner",
+    "LogOperations", "TestSupport", "LocalServer",
     products: nio),
   test(
     "Unit/Node", "GRPCFrontendTests",

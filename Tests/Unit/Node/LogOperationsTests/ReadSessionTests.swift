@@ -1,5 +1,6 @@
 import LogAPI
 import LogOperations
+import Terms
 import Testing
 
 private let bothKinds = ["default", "orders"]
@@ -49,7 +50,7 @@ private let bothKinds = ["default", "orders"]
       let toOffset = try await server.reader(log, from: .earliest) { $0.stop = .offset(5) }
       let toTime = try await server.reader(log, from: .earliest) { $0.stop = .time(1) }
       let byKey = try await server.reader(log, from: .earliest) {
-        ($0.key, $0.stop) = (Array("k".utf8), .end)
+        ($0.terms, $0.stop) = (TermSet(key: Array("k".utf8)), .end)
       }
       try await server.append(["6"], to: log, key: "k")
       for (reader, expected) in [(toEnd, "2345"), (toOffset, "234"), (toTime, ""), (byKey, "4")] {
