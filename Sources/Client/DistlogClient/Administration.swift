@@ -21,7 +21,7 @@ public struct ClusterStatus: Sendable, Equatable {
     public var diskUsedBytes: UInt64
     /// The highest feature level that the server's version supports.
     public var featureLevel: Int
-    /// Index of the last log entry that the server has applied; 0 for versions before 0.12.
+    /// Index of the last log entry that the server has applied.
     public var appliedIndex: UInt64
     /// Number of logs, with the default log.
     public var logs: UInt64 = 0

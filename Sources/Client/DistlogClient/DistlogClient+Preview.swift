@@ -4,8 +4,8 @@ internal import Protobuf
 /// What a change would remove from a log.
 package struct LogPreview: Sendable {
   package let log: LogDescription
-  /// The offset before which records are deleted; nil without a change, or if the server is too old to tell.
-  package let start: UInt64?
+  /// The offset before which records are deleted; 0 without a change.
+  package let start: UInt64
   /// Number of offsets before it that have no record.
   package let gaps: UInt64
   /// Number of later records that compaction removes.
@@ -27,8 +27,7 @@ extension DistlogClient {
       path: LogMethod.describeLog.path, request.serialized(), isRepeatable: false,
       mayRepeat: { true })
     return LogPreview(
-      log: LogDescription(info), start: info.previewed ? info.previewStartOffset : nil,
-      gaps: info.removedBeforePreview,
+      log: LogDescription(info), start: info.previewStartOffset, gaps: info.removedBeforePreview,
       compacted: info.previewRemovedRecords, isPartial: info.previewIsPartial)
   }
 

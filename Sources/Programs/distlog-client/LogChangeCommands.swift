@@ -57,9 +57,7 @@ struct LogSetCommand: Verb {
     for name in there.otherPartitions where mayRemove {
       previews.append(try await client.preview(name, options))
     }
-    let cuts: [RetentionCut] = previews.map {
-      RetentionCut($0.log, options, start: $0.start, gaps: $0.gaps, now: WallClock.now)
-    }
+    let cuts: [RetentionCut] = previews.map { RetentionCut($0) }
     let (cut, removed): (RetentionCut, Int) = (cuts[0], cuts.reduce(0) { $0 + $1.records })
     var changes: [String] = []
     if removed > cut.records {
@@ -93,7 +91,7 @@ struct LogSetCommand: Verb {
     var effect = Confirmation.Effect()
     if !changes.isEmpty { effect.text = changes.joined(separator: ", and ") }
     effect.json.set("removedRecords", UInt64(removed) + compacted)
-    effect.json.set("estimated", isPartial || cuts.contains(where: \.isEstimate))
+    effect.json.set("estimated", isPartial)
     effect.json.set("startOffset", cut.removed.upperBound)
     effect.json.set("endOffset", there.offsets.upperBound)
     return effect

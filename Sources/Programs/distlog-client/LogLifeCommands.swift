@@ -32,7 +32,6 @@ struct LogCreateCommand: Verb {
   var ifNotExists = false
 
   func run(_ context: VerbContext) async throws {
-    context.namedLog = log
     try await settings.requireCompaction { false }
     let description = try await context.client().createLog(
       log, settings.options, contentType: contentType, ifNotExists: ifNotExists)
@@ -57,7 +56,6 @@ struct LogCloseCommand: Verb {
   @OptionGroup var confirmation: Confirmation
 
   func run(_ context: VerbContext) async throws {
-    context.namedLog = log
     let goesOn = try await confirmation.permits(context, on: log) {
       try LogName.refusePartition(log)
       let there = try await context.client().describeLog(log)
@@ -90,7 +88,6 @@ struct LogDeleteCommand: Verb {
   @OptionGroup var confirmation: Confirmation
 
   func run(_ context: VerbContext) async throws {
-    context.namedLog = log
     let goesOn = try await confirmation.permits(context, on: log) {
       try LogName.refusePartition(log)
       let there = try await context.client().preview(log).log

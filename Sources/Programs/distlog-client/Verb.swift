@@ -20,7 +20,7 @@ final class VerbContext {
   let notes: Notes
   let isJSON: Bool
   /// The named log that the command is about, if there is one.
-  var namedLog: String?
+  private var namedLog: String?
 
   init(_ connection: ConnectionOptions, _ environment: ProgramEnvironment) {
     self.connection = connection

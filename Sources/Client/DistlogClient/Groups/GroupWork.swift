@@ -45,7 +45,6 @@ public struct GroupWork: Sendable {
   public func retry(after delay: Duration) { fail(RetryAfter(delay)) }
 
   /// Like `fail`, but the record becomes a dead letter at once. Without a dead-letter log it blocks its slot, and raises an alarm.
-  ///
   public func reject(_ error: any Error) { fail(NeverRetry(error)) }
 
   /// In a handler for batches, the records as they were received; nil once the work is overdue.

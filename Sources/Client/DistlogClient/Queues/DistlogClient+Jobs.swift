@@ -32,11 +32,10 @@ extension DistlogClient {
     var jobs: [JobDescription] = []
     while jobs.count < limit {
       request.limit = UInt32(min(limit - jobs.count, 100))
-      let page: ListJobsResponse = try await listJobs(request)
+      let page: ListJobsResponse = try await callQueues(.listJobs, request, isRepeatable: true)
       jobs += page.jobs.map { JobDescription($0) }
-      let next: UInt64 = page.filtered ? page.nextOffset : (page.jobs.last?.offset ?? 0) &+ 1
-      guard page.more, next > request.fromOffset else { break }
-      request.fromOffset = next
+      guard page.more, page.nextOffset > request.fromOffset else { break }
+      request.fromOffset = page.nextOffset
     }
     return jobs
   }
@@ -50,7 +49,9 @@ extension DistlogClient {
     request.state = .delayed
     request.upcoming = true
     request.limit = UInt32(clamping: limit)
-    return limit > 0 ? try await listJobs(request).jobs.map { JobDescription($0) } : []
+    guard limit > 0 else { return [] }
+    let page: ListJobsResponse = try await callQueues(.listJobs, request, isRepeatable: true)
+    return page.jobs.map { JobDescription($0) }
   }
 
   /// Removes an unfinished job, and frees its id. If it is running, its outputs are not stored.
@@ -83,10 +84,6 @@ extension DistlogClient {
     _ names: [JobDescription.Name]?, in queue: String
   ) async throws(DistlogError) -> UInt64 {
     try await redrive(names, in: queue, discards: true)
-  }
-
-  private func listJobs(_ request: ListJobsRequest) async throws(DistlogError) -> ListJobsResponse {
-    try await callQueues(.listJobs, request, isRepeatable: true)
   }
 
   private func redrive(

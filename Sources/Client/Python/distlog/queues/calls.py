@@ -161,7 +161,7 @@ class QueueCalls:
             found += (_job(each, queue) for each in page.jobs)
             if not page.more:
                 break
-            start = page.next_offset or found[-1].offset + 1
+            start = page.next_offset
         return found
 
     async def upcoming_jobs(self, queue: str) -> list[JobInfo]:

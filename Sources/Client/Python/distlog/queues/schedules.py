@@ -11,6 +11,7 @@ from ..cluster import Cluster
 from ..status import copy_of
 from ..times import Seconds, seconds_of
 from ..types import bytes_of
+from .calls import call
 
 _MAX_INTERVAL: int = 2**32 - 1  # seconds
 
@@ -61,28 +62,25 @@ class ScheduleCalls:
             raise TypeError(f'`zone` is a name such as "Europe/Berlin", not {type(zone).__name__}')
         schedule: dict[str, Any] = {"name": name, "cron": cron, "zone": zone, "value": bytes_of(value or b""),
                                     "headers": dict(headers or {}), "every_seconds": None if every is None else _interval(every)}
-        return _info(await self._call_schedules("SetSchedule", queue=queue, schedule=schedule, dry_run=dry_run,
-                                                may_clear_value=value is not None, may_clear_headers=headers is not None))
+        return _info(await call(self._cluster, "SetSchedule", queue=queue, schedule=schedule, dry_run=dry_run,
+                                may_clear_value=value is not None, may_clear_headers=headers is not None))
 
     async def schedules(self, queue: str) -> list[ScheduleInfo]:
         """The schedules of a queue, by name."""
         found: list[ScheduleInfo] = []
         while True:
-            page: Any = await self._call_schedules("ListSchedules", queue=queue, after=found[-1].name if found else "")
+            page: Any = await call(self._cluster, "ListSchedules", queue=queue, after=found[-1].name if found else "")
             found += map(_info, page.schedules)
             if not page.more:
                 return found
 
     async def run_schedule(self, queue: str, name: str) -> ScheduleInfo:
         """Adds a schedule's job now, unless its last job is waiting or running. `changed` says which."""
-        return _info(await self._call_schedules("RunSchedule", queue=queue, name=name, repeats=False))
+        return _info(await call(self._cluster, "RunSchedule", queue=queue, name=name, repeats=False))
 
     async def delete_schedule(self, queue: str, name: str) -> None:
         """Deletes a schedule. The jobs that it has added stay. Fails with SCHEDULE_NOT_FOUND if there is none."""
-        await self._call_schedules("DeleteSchedule", queue=queue, name=name, repeats=False)
-
-    async def _call_schedules(self, method: str, **fields: Any) -> Any:
-        return await self._cluster.call(f"/log.v1.Queues/{method}", **fields)
+        await call(self._cluster, "DeleteSchedule", queue=queue, name=name, repeats=False)
 
 
 def _interval(every: Seconds) -> int:
