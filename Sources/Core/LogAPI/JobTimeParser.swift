@@ -2,7 +2,7 @@ import JSON
 
 /// Parses a job's delay and time, for the flags of `produce`, its JSON lines, and the HTTP port.
 ///
-/// It takes more forms than the job's headers, whose grammar is fixed: a leader of 1.4 parses stored headers again.
+/// It takes more forms than the job's headers, whose grammar is fixed: each leader parses stored headers again.
 package struct JobTimeParser: Sendable {
   /// Its text begins with the name of the flag or member.
   package struct Refusal: Error {

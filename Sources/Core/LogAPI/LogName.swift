@@ -6,7 +6,7 @@ package enum LogName {
 
   /// As in Kafka.
   package static let maxBytes: Int = 249
-  /// May follow the name in a produce request, which is then refused unless its log is a queue. Earlier servers refuse such a name.
+  /// May follow the name in a produce request, which is then refused unless its log is a queue.
   package static let queueSuffix: String = "@queue"
   /// What `isValid` accepts.
   package static let rule = "1 to 249 characters of A-Z a-z 0-9 . _ -, and is not . or .."

@@ -34,7 +34,7 @@ package struct LogInfo: APIMessage {
   package var instanceId = ""
   /// Whether the log takes no more records, for good.
   package var closed = false
-  /// Whether the request had a preview. Versions before 1.1 ignore one.
+  /// Whether the request had a preview.
   package var previewed = false
   /// The records before this offset would be past the limits of the preview, and held by no cursor.
   package var previewStartOffset: UInt64 = 0
@@ -46,7 +46,7 @@ package struct LogInfo: APIMessage {
   package var previewIsPartial: Bool = false
   /// How many of `removedRecords` are before `previewStartOffset`.
   package var removedBeforePreview: UInt64 = 0
-  /// The first offset in an open transaction, or else `endOffset`; 0 from versions before 1.2.
+  /// The first offset in an open transaction, or else `endOffset`.
   package var stableOffset: UInt64 = 0
   /// The transaction at `stableOffset`.
   package var openTransaction: TransactionInfo?

@@ -32,6 +32,6 @@ package struct TopicPartition: Hashable, Sendable {
   /// The name of its log in the cluster. That of partition 0 has no suffix.
   package var logName: String { index == 0 ? topic : explicitName }
 
-  /// A name that cannot be taken for that of the whole topic. Servers before 1.2 refuse "@0".
+  /// A name that cannot be taken for that of the whole topic.
   package var explicitName: String { "\(topic)@\(index)" }
 }

@@ -14,7 +14,7 @@ package struct PeerHello: Equatable, Sendable {
   package var address = ""
   /// The highest feature level that the sender's version supports; 0 for versions before 0.5, which do not send it.
   package var featureLevel = FeatureLevel.current
-  /// `RaftCore.incarnation` of the sender; 0 for versions before 0.8, which do not send it.
+  /// `RaftCore.incarnation` of the sender.
   package var incarnation: UInt64 = 0
 }
 

@@ -47,7 +47,7 @@ package struct Echo: Equatable, Sendable {
   package var sent: Instant
   /// Nil in a request. In a reply: the round trip from its sender to a majority, in nanoseconds; 0 if unknown.
   package var reach: UInt64?
-  /// In a reply: the same for a majority without the server that has asked, or `unreachable`. Version 1.3 sends 0.
+  /// In a reply: the same for a majority without the server that has asked, or `unreachable`.
   package var reachWithoutAsker: UInt64
 
   package init(sent: Instant, reach: UInt64? = nil, reachWithoutAsker: UInt64 = 0) {

@@ -25,7 +25,7 @@ struct TopicSetting: Sendable {
   let defaultValue: String
   /// The label of a log that has the value.
   let label: String
-  /// Whether `TopicRules` has it. That needs feature level 7.
+  /// Whether `TopicRules` has it.
   let actsOnRecords: Bool
 
   private static let never: String = String(Int64.max)
@@ -106,7 +106,7 @@ struct TopicSetting: Sendable {
     self = found
   }
 
-  /// The label that has the value below feature level 7.
+  /// The label in which version 1.1 has stored the value.
   var formerLabel: String { "kafka." + name }
 
   /// The number of its type in DescribeConfigs.

@@ -63,7 +63,7 @@ struct JobCommands: MethodTarget {
     response.filtered = request.upcoming || !request.error.isEmpty
     var bytes: Int = 0
     var match: JobScope.ErrorMatch = .undecided
-    // Jobs can change before they are read, and clients of 1.4 need a last one to go on from.
+    // Jobs can change before they are read, and clients of 1.5 need a last one to go on from.
     repeat {
       let found: [FoundJob] = try await find(
         request.upcoming

@@ -27,7 +27,6 @@ struct IdleSlots {
 }
 
 extension WorkReceipt.Slot {
-  /// Servers of 1.3 take it for a slot without progress.
   init(idle slot: GroupSlot) {
     self.init(number: slot.slot, epoch: slot.epoch, from: slot.position, end: slot.position)
   }
