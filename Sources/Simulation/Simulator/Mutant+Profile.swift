@@ -29,7 +29,6 @@ extension Mutant {
     case .resendsWholeLog: 26
     case .confirmedByFirstAppend: 30
     case .incompleteCountsAsUp: 36
-    case .notesTakeAllRoom: 122
     case .lateSurveyCounted, .schedulesRepeatTimes: 58
     case .startsAtUncommitted: 68
     case .duplicateAnsweredEarly: 78

@@ -14,7 +14,7 @@ struct Backlog {
   static let firstWorker: UInt64 = 4 * Plan.second
   private static let compressedJobs: Int = 600
   static let idWindowMs: Int64 = 3_000
-  /// The notes of one job in five with this result need more than the disks keep for commands.
+  /// The notes of the jobs with this result can need more than the disks keep for commands.
   static let postponement: JobVerdict.Kind = .retryAfter(
     milliseconds: UInt32(idWindowMs), String(repeating: "not now ", count: 100))
   /// How long full disks may hold up the commits of cursors, in nanoseconds. It is shorter than the id window.

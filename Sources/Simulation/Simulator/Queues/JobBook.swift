@@ -61,6 +61,8 @@ final class JobBook {
   }
 
   let profile: Profile
+  /// In the profile `drain`, one job in so many is put off once.
+  let postponedEvery: UInt64
   var sent: [Sent] = []
   /// Has each receipt that a worker has used for another purpose than `extend`.
   var results: [Receipt: [Result]] = [:]
@@ -83,7 +85,10 @@ final class JobBook {
   /// How many answers to the operator were compared with the model.
   var comparisons: Int = 0
 
-  init(_ profile: Profile) { self.profile = profile }
+  init(_ profile: Profile, seed: UInt64) {
+    self.profile = profile
+    postponedEvery = seed % 7 == 3 ? 1 : seed % 7 == 4 ? 2 : 5
+  }
 
   /// Whether the model goes by the true time, and not by the times that the servers know and store.
   var usesTrueTime: Bool { profile == .skew }

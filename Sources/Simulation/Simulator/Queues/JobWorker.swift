@@ -116,7 +116,7 @@ struct JobWorker {
         result.kind = .failed("it fails")
       } else if label % 41 == 3 {
         result.kind = .rejected("it is invalid")
-      } else if book.profile == .drain, label % 5 == 0, job.note == nil {
+      } else if book.profile == .drain, label % book.postponedEvery == 0, job.note == nil {
         result.kind = Backlog.postponement
       } else if hasFaults, random.oneIn(12) {
         result.kind = .retryAfter(milliseconds: 1 + UInt32(random.below(800)), "later")

@@ -36,7 +36,7 @@ struct QueueClients {
   private var time = UInt64(WallClock.start)
 
   init(_ profile: Profile, seed: UInt64) {
-    book = JobBook(profile)
+    book = JobBook(profile, seed: seed)
     backlog = profile == .drain ? Backlog(book, seed: seed) : nil
     random = SeededRandom(seed: ~seed)
     producers = JobProducers(book, random: random.fork())
