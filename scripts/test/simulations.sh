@@ -11,7 +11,7 @@ each_seed() { xargs -n 1 -P "$(nproc)" "$DISTLOG_BIN_DIR/distlog-sim" "$@" --see
 if [ "${2:-}" != long ]; then
   "$DISTLOG_BIN_DIR/distlogPackageTests.xctest" 2>&1 | grep -v '◇'
   if scripts/check/no-mutants.sh "$DISTLOG_BIN_DIR/distlog-sim" 2>/dev/null; then echo 'no-mutants.sh misses the mutants of distlog-sim' >&2; exit 1; fi
-  simulate --seconds 20 --seeds 150 --mutants
+  simulate --seconds 20 --seeds 700 --mutants
   simulate --seconds 20 --seed 101 --seeds 22
   for profile in history groups producers topics space; do simulate --seconds 20 --seeds 2 --profile $profile; done
   simulate --seconds 10 --seed 1800000001 --seeds 1 --profile groups # both of Kafka's group protocols

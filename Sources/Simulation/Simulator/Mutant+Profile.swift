@@ -14,24 +14,26 @@ extension Mutant {
     case .uploadsWithoutReadBack, .lostJobKeepsOutputs, .repeatTakesNewJobs, .historyKeepsLeases,
       .jobsDueByLogTime, .idsWithoutWindow, .schedulesCatchUp:
       2
-    case .delaysBeginByClusterTime: 3
+    case .delaysBeginByClusterTime, .notesTakeAllRoom: 3
     case .historyKeepsTransactions, .snapshotWithoutLeases, .newLeaderSkipsJobs: 4
     case .transactionsJudgedByApplied: 5
     case .falseStampsStay, .endNeedsSpace: 9
-    case .falseScheduleTimesStay: 10
+    case .falseScheduleTimesStay, .snapshotOverNewerLog: 10
     case .cursorsJudgedByApplied, .removesWhatOtherLogsNeed, .atomicAppendInPieces,
       .fetchedCountsAsCurrent, .snapshotBeforeFetch, .snapshotWithoutUsers, .usersJudgedByApplied:
       12
     case .offsetsExpireByTimeOfDay, .packsBeyondApplied: 13
     case .packsByUncommitted: 15
     case .compactionStopsWhenFull: 16
+    case .twoChangesAtOnce: 19
     case .preVotesCountedAsVotes, .staleVotesCounted: 21
     case .resendsWholeLog: 26
-    case .confirmedByFirstAppend: 30
     case .incompleteCountsAsUp: 36
-    case .lateSurveyCounted, .schedulesRepeatTimes: 58
+    case .confirmedByFirstAppend: 48
+    case .schedulesRepeatTimes: 58
+    case .duplicateAnsweredEarly: 61
     case .startsAtUncommitted: 68
-    case .duplicateAnsweredEarly: 78
+    case .lateSurveyCounted: 688
     default: nil
     }
   }
