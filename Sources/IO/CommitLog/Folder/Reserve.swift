@@ -319,8 +319,11 @@ package final class Reserve<D: Disk>: Sendable {
       }
     }
     var inUse: [String] = []
+    // The first small taker would use up a single file, as that of version 1.0. So it is cut, and the others get its rest.
+    let isSingle: Bool = files.pool.isEmpty && found.count == 1 && files.wanted.checkpoint > 0
     for place in 0...files.wanted.others.count {
       let (number, size, goal) = files.goals[place]
+      if isSingle, goal > files.wanted.checkpoint { continue }
       found.sort { $0.size < $1.size }
       // A file that is only a little short does not take what a missing one needs.
       guard size < (goal == files.wanted.checkpoint ? min(goal, files.checkpointBytes) : goal / 2),
