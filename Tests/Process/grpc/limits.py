@@ -161,8 +161,8 @@ def requests(path, end, member, rng):
                         if repeated[-1].name == "headers":
                             element.name = "n"
                     else:
-                        is_text = repeated[-1].type == repeated[-1].TYPE_STRING
-                        getattr(holder, repeated[-1].name).append("default" if is_text else number)
+                        by_type = {repeated[-1].TYPE_STRING: "default", repeated[-1].TYPE_BYTES: b"%d" % number}
+                        getattr(holder, repeated[-1].name).append(by_type.get(repeated[-1].type, number))
                 yield f"{shapes.name(repeated)} {count} times", request
     for _ in range(30 if leaves else 0):
         request = valid_request(path, end, member)
