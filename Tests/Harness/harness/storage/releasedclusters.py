@@ -4,7 +4,7 @@ import contextlib
 import shutil
 
 from harness import checks, clusters, servers
-from harness.checks import equal, true
+from harness.checks import equal, true, within
 from harness.clients.history import History, judge
 from harness.clients.logclient import Client
 from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
@@ -37,8 +37,14 @@ class ReleasedCluster:
                 producer.sequence = sequence
                 producer.produce(RECORDS)
 
+    def has_new_addresses(self) -> bool:
+        """The folders have the ports on which they were written, until each server has announced its own."""
+        wanted = {node.address for node in self.cluster.nodes}
+        return all({each.rpc_addr for each in clusters.servers_of(node).servers} == wanted for node in self.cluster.nodes)
+
     def expect_all_records(self) -> None:
         self.cluster.client("cluster", "health", "--wait", "--lag", "0", "--timeout", "50s")
+        within(checks.HANG, self.has_new_addresses, "the members have their new addresses")
         true(self.cluster.verify()["same"], "all servers have the same records")
         for node in self.cluster.nodes:
             equal(judge(self.history, clusters.read_all(node, self.start), self.start), [], f"faults of {node.id}")
