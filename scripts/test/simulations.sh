@@ -17,6 +17,7 @@ if [ "${2:-}" != long ]; then
   simulate --seconds 10 --seed 1800000001 --seeds 1 --profile groups # both of Kafka's group protocols
   simulate --seconds 10 --seeds 8 --profile compaction
   simulate --seconds 8 --seed 9 --seeds 4 --profile transactions
+  simulate --seconds 20 --seed 28 --seeds 1 --profile transactions # a timeout is due while no majority has space
   simulate --seconds 10 --seeds 6 --profile queues
   simulate --seconds 10 --seed 2000000006 --seeds 2 --profile queues # with a bucket
   simulate --seconds 8 --seed 2 --seeds 1 --profile drain

@@ -11,6 +11,8 @@ struct SimulatedNode {
   var disk: SimulatedDisk
   var replica: Replica<SimulatedDisk>?
   var keyedReader: KeyedReader?
+  /// How often its timer has fired in one millisecond.
+  var ticks: (millisecond: UInt64, count: Int) = (0, 0)
   var indexes: SimulatedIndexes?
   var uploader: Uploader<SimulatedDisk>?
   /// The step that the uploader's thread runs next.

@@ -407,6 +407,9 @@ package struct Simulation {
     if nodes[node].pausedUntil > now { nodes[node].timer = nodes[node].pausedUntil }
     if postpone(.timer(node: node, incarnation: incarnation), node) { return }
     nodes[node].timer = .max
+    let (millisecond, last): (UInt64, _) = (now / 1_000_000, nodes[node].ticks)
+    nodes[node].ticks = (millisecond, last.millisecond == millisecond ? last.count + 1 : 1)
+    guard nodes[node].ticks.count < 10_000 else { return oracle.fail("n\(node + 1) spins") }
     if replica.deadline <= instant { carryOut(node, replica.tick(at: instant)) }
     endTurn(node)
   }

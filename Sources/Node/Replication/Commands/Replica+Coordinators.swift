@@ -70,7 +70,9 @@ extension Replica {
   /// Time at which `runCoordinators` has something to write.
   var coordinatorsDue: Instant {
     guard case let next = nextSend, next < .never else { return .never }
-    var due: Instant = core.canPropose && !diskQueue.isBlocked ? work.due : .never
+    // A timer that cannot write would be due again at once.
+    let isWritable: Bool = core.canPropose && !diskQueue.isBlocked && !lacksMajorityWithSpace
+    var due: Instant = isWritable ? work.due : .never
     if work.hasRequests {
       for coordinator in coordinators where coordinator.isReady(on: self) {
         due = min(due, max(now, coordinator.gathersUntil))
