@@ -80,6 +80,7 @@ def one_small_follower_stays_behind_and_catches_up_after_a_deletion(options):
 
 def restart_it(disks, failed):
     disks.cluster.start([failed])
+    within(LONG, lambda: not disks.alarms("COMMIT_STALLED"), "the leader hears from it")
 
 
 def enlarge_the_disk(disks, failed):
@@ -127,7 +128,9 @@ def what_needs_a_server_that_cannot_catch_up_is_refused_with_steps_that_work(opt
 @check
 def the_longest_idle_consumer_loses_its_records_before_a_write_is_refused(options):
     segment = options.segment_mib * MIB
-    with small_disks(options.disk, segment, (48, 48, 48), "--storage-full", str(20 * segment)) as disks:
+    with small_disks(options.disk, segment, (60, 60, 60), "--storage-full", str(20 * segment)) as disks:
+        for ballast in disks.ballast:  # the same room on each kind of file system
+            ballast.fill(leaving=50 * segment)
         disks.start()
         for name in "idle", "slow":
             disks.client.create(name, retention_records=1, retain_for_cursors=log_pb2.TOGGLE_ON)
@@ -137,6 +140,7 @@ def the_longest_idle_consumer_loses_its_records_before_a_write_is_refused(option
         equal(disks.client.offsets("idle")[0], 0, "the log's start while there is room")
         disks.client.create("busy")
         disks.write("busy", 12)
+        within(LONG, lambda: disks.client.offsets("idle")[0] > 0, "a hold ends")
         within(LONG, disks.has_cleaned, "the servers have cleaned")
         equal(disks.client.offsets("idle"), (8 * 66 - 1, 8 * 66), "what is left for the idle consumer")
         disks.cluster.client("consume", "--log", "idle", "--from", "cursor:slow", code=11, says="no longer kept")

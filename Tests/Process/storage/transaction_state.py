@@ -295,7 +295,8 @@ def the_end_of_a_transaction_can_be_repeated_on_a_full_disk(cluster):
     for size in 4000, 400:
         true(any(error(one.connection.commit("full", "full", n % 2, metadata=str(n % 2) * size)) for n in range(1000)),
              "offsets are not refused")
-    true(any(one.but(epoch=9).commit() != "PRODUCER_FENCED" for _ in range(1000)), "commands are not refused")
+    true(any(one.but(epoch=9).add_group() != "PRODUCER_FENCED" for _ in range(1000)), "commands are not refused")
+    equal(one.but(epoch=9).commit(), "PRODUCER_FENCED", "what a late end learns")
     equal([one.commit(), one.commit(), other.abort(), other.abort()], [None] * 4)
     true(all([other.commit(), one.but(epoch=9).commit(), one.but(epoch=9).abort()]), "another outcome or epoch succeeds")
     equal([one.abort(), one.commit(), holder.commit()], [None] * 3)
