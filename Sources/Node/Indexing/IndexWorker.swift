@@ -40,7 +40,7 @@ package final class IndexWorker<D: Disk> {
 
   /// - Parameters:
   ///   - margin: the free space that indexes must leave.
-  ///   - onDamage: is told why records could not be read.
+  ///   - onDamage: gets the error if records cannot be read.
   package init(
     _ indexes: TermIndexes<D>, lastEntryAtStart: UInt64, margin: @escaping (DiskSpace) -> UInt64,
     onDamage: @escaping (CommitLogError) -> Void

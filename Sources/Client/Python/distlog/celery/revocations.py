@@ -36,7 +36,7 @@ class Revocations:
         self._times: dict[tuple[str, str], int] = {}  # in nanoseconds, by a stamp's name and value; an id has no name
 
     def open(self) -> None:
-        """Waits out an outage, or ends the worker if it is told to: Celery only logs an error, and then begins the task."""
+        """Waits out an outage, or ends the worker at a shutdown: Celery only logs an error, and then begins the task."""
         while True:
             try:
                 self._channel.broker.client._reactor.run_in_background(self._read_all())
