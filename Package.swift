@@ -103,8 +103,8 @@ let node: [Target] = [
   layer("Node", "Indexing", uses: "Protobuf", "Terms", "CommitLog", "LogState", "Maintenance"),
   layer(
     "Node", "Replication",
-    uses: "Protobuf", "GRPCWire", "JSON", "Jobs", "Mutants", "Raft", "DiskPlanner",
-    "ClusterProtocol", "CommitLog", "LogState", "Maintenance"),
+    uses: "Protobuf", "GRPCWire", "JSON", "Jobs", "Terms", "Mutants", "Raft", "DiskPlanner",
+    "ClusterProtocol", "CommitLog", "LogState", "Maintenance", "Indexing"),
   layer(
     "Node", "Coordinators",
     uses: "Protobuf", "JSON", "Jobs", "KafkaWire", "Mutants", "Raft", "ClusterProtocol",

@@ -108,6 +108,13 @@ extension ErrorReason {
     case .offsetMismatch: Row("OFFSET_MISMATCH", .failedPrecondition, isRefusal: true,
       "The log's `next` offset is not the expected one.",
       hint: "read the records from the expected offset on before you write again: they are another producer's, or those of your own earlier try")
+    case .conflict: Row("CONFLICT", .aborted, isRefusal: true, http: 409,
+      "The record at `offset` has a key or tag of the guard, or an id of the write. `term` says which.",
+      hint: "read the history again, and decide again; a new write needs a new id")
+    case .guardStale: Row("GUARD_STALE", .failedPrecondition, isRefusal: true, http: 412,
+      "The guard cannot be checked. The `cause` is restored, recreated or removed.", hint: "read the history again, and use its guard")
+    case .notIndexed: Row("NOT_INDEXED", .failedPrecondition, isRefusal: true, http: 400,
+      "The write has a guard, but the `log` has no index.", "Turn it on with `distlog-client log set LOG --index on`.")
     case .sequenceGap: Row("SEQUENCE_GAP", .failedPrecondition, isRefusal: true,
       "The sequence number is not the next one.", "Send the missing requests first.")
     // Not a refusal: an earlier attempt may have succeeded.

@@ -13,7 +13,7 @@ package enum ErrorReason: CaseIterable, Sendable {
   case offsetOutOfRange, offsetTruncated, logNotFound, logExists, keyNotFound, latestUnknown
   case logReadOnly, logClosed, logPartitions, positionMismatch, offsetMismatch, sequenceGap
   case sequenceTooOld, producerUnknown, producerFenced, revisionMismatch, cursorRewind
-  case cursorNotFound, transactionNotOpen, partitionNeeded
+  case cursorNotFound, transactionNotOpen, partitionNeeded, conflict, guardStale, notIndexed
 
   case fenced, groupNotFound, groupExists, groupMismatch, groupNotEmpty, notADeadLetter
   case tooManyDeadLetters, slotMoved, nothingToSkip

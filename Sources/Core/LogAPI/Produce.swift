@@ -19,6 +19,8 @@ package struct ProduceRequest: ProtobufMessage {
   package var inlineFailures = false
   /// Unless `unspecified`, `log` means a whole topic, and each record goes to the partition of its key.
   package var partitioner: KeyPartitioner = .unspecified
+  /// Append only if all of these hold.
+  package var guards: [Guard] = []
 
   package init() {}
 
@@ -31,6 +33,7 @@ package struct ProduceRequest: ProtobufMessage {
     FieldDescription(12, "sequence", .uint64), FieldDescription(13, "expected_offset", .uint64),
     FieldDescription(15, "inline_failures", .bool),
     FieldDescription(16, "partitioner", .enum, of: "log.v1.Partitioner"),
+    FieldDescription(17, "guards", .message, of: "log.v1.Guard", repeated: true),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -45,6 +48,7 @@ package struct ProduceRequest: ProtobufMessage {
       case .varint(13): expectedOffset = try reader.varint()
       case .varint(15): inlineFailures = try reader.bool()
       case .varint(16): partitioner = KeyPartitioner(rawValue: try reader.int32())
+      case .length(17): try reader.message(appendingTo: &guards)
       default: try reader.skip(tag)
       }
     }
@@ -61,6 +65,7 @@ package struct ProduceRequest: ProtobufMessage {
     if let expectedOffset { writer.varint(13, expectedOffset, always: true) }
     writer.bool(15, inlineFailures)
     writer.signed(16, partitioner.rawValue)
+    writer.messages(17, guards)
   }
 }
 
@@ -81,6 +86,8 @@ package struct ProduceResponse: ProtobufMessage {
   /// With a partitioner, one of each for each record.
   package var recordPartitions: [UInt32] = []
   package var recordOffsets: [UInt64] = []
+  /// Whether the duplicate was recognized by its ids. It has used no sequence number.
+  package var idsExist: Bool = false
 
   package init() {}
 
@@ -108,6 +115,7 @@ package struct ProduceResponse: ProtobufMessage {
     FieldDescription(15, "failure", .message, of: "log.v1.Failure"),
     FieldDescription(16, "record_partitions", .uint32, repeated: true),
     FieldDescription(17, "record_offsets", .uint64, repeated: true),
+    FieldDescription(18, "ids_exist", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -123,6 +131,7 @@ package struct ProduceResponse: ProtobufMessage {
       case .length(15): try reader.message(into: &failure)
       case .varint(16), .length(16): try reader.varints(tag, appendingTo: &recordPartitions)
       case .varint(17), .length(17): try reader.varints(tag, appendingTo: &recordOffsets)
+      case .varint(18): idsExist = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -139,6 +148,7 @@ package struct ProduceResponse: ProtobufMessage {
     writer.message(15, failure)
     writer.packed(16, recordPartitions) { $0.rawVarint(UInt64($1)) }
     writer.packed(17, recordOffsets) { $0.rawVarint($1) }
+    writer.bool(18, idsExist)
   }
 }
 

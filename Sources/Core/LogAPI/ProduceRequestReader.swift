@@ -81,7 +81,7 @@ package final class ProduceRequestReader {
     var single = WireWriter(capacity: 0)
     var hasSingle = false
     while records <= limits.records, let tag = try request.next() {
-      if tag != .length(9) { try count(&fields) }
+      if tag != .length(9), tag != .length(17) { try count(&fields) }
       switch tag {
       case .length(1):
         single.raw(try request.content())
@@ -96,6 +96,7 @@ package final class ProduceRequestReader {
       case .varint(13): scratch.varint(13, try request.varint(), always: true)
       case .varint(15): scratch.bool(15, try request.bool(), always: true)
       case .varint(16): scratch.varint(16, try request.varint(), always: true)
+      case .length(17): scratch.bytes(17, try request.content(), always: true)
       default: try request.skip(tag)
       }
     }

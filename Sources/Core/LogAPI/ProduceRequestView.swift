@@ -1,3 +1,5 @@
+package import Protobuf
+
 /// A `ProduceRequest` whose fields point into the received bytes instead of copying them. Valid as long as these bytes
 /// exist, and until the `ProduceRequestReader` parses another request.
 package struct ProduceRequestView {
@@ -8,6 +10,8 @@ package struct ProduceRequestView {
   package var log = UnsafeRawBufferPointer(start: nil, count: 0)
   package var recordCount = 0
   package var inlineFailures = false
+  /// False if the request has no guard, and certainly no header `distlog-id`.
+  package var mayNeedVerdict: Bool = false
   package var producerID: UInt64 = 0
   package var producerEpoch: UInt32 = 0
   package var partitioner: KeyPartitioner = .unspecified
@@ -15,12 +19,29 @@ package struct ProduceRequestView {
   package var expectedOffset: UInt64?
   /// The request's bytes from its first `records` field to the end.
   fileprivate var batch = UnsafeRawBufferPointer(start: nil, count: 0)
+  /// The same from its first guard.
+  fileprivate var guarded: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
   fileprivate var isTrusted = false
 
   package init() {}
 
   /// The records of the batch, parsed one at a time.
   package var records: RecordViews { RecordViews(rest: batch, isTrusted: isTrusted) }
+
+  package var hasGuards: Bool { !guarded.isEmpty }
+
+  /// Returns one more than `limit` if there are too many.
+  package func guards(atMost limit: Int) throws(ProtobufError) -> [Guard] {
+    var (reader, guards): (WireReader, [Guard]) = (WireReader(guarded), [])
+    while guards.count <= limit, let tag = try reader.next() {
+      if tag == .length(17) {
+        try reader.message(appendingTo: &guards)
+      } else {
+        try reader.skip(tag)
+      }
+    }
+    return guards
+  }
 }
 
 /// Iterates over the `records` of a `ProduceRequestView`.
@@ -40,6 +61,7 @@ package struct RecordViews: Sequence, IteratorProtocol {
         return RecordScanner.scan(content, trusted: isTrusted, maxHeaders: .max, into: &record)
           ? record : nil
       }
+      if tag == 0x8A, cursor.field17() != nil { continue }
       guard tag == 0x80 ? cursor.field16() != nil : cursor.skipField(tag) else { return nil }
     }
     return nil
@@ -78,6 +100,7 @@ extension ProduceRequestView {
             content, trusted: trusted, maxHeaders: limits.headers, fields: &fields, into: &record)
         else { return false }
         hasRecord = true
+        if record.mayHaveID { mayNeedVerdict = true }
       case 0x42:
         guard let log = cursor.content(), trusted || log.isASCII else { return false }
         self.log = log
@@ -93,6 +116,7 @@ extension ProduceRequestView {
           batch = UnsafeRawBufferPointer(start: start, count: base + bytes.count - start)
         }
         recordCount += 1
+        if unused.mayHaveID { mayNeedVerdict = true }
       case 0x50:
         guard let id = cursor.varint() else { return false }
         producerID = id
@@ -111,6 +135,13 @@ extension ProduceRequestView {
       case 0x80:
         guard let number = cursor.field16() else { return false }
         partitioner = KeyPartitioner(rawValue: Int32(truncatingIfNeeded: number))
+      case 0x8A:
+        let start: UnsafeRawPointer = cursor.position - 1
+        guard cursor.field17() != nil else { return false }
+        if guarded.isEmpty {
+          guarded = UnsafeRawBufferPointer(start: start, count: base + bytes.count - start)
+        }
+        mayNeedVerdict = true
       default:
         guard cursor.skipField(tag) else { return false }
       }
@@ -123,4 +154,9 @@ extension ByteCursor {
   /// After the byte 0x80: the value of the varint field 16, whose tag has two bytes. Nil for another field.
   @inline(__always)
   fileprivate mutating func field16() -> UInt64? { byte() == 0x01 ? varint() : nil }
+
+  /// After the byte 0x8A: the content of the field 17. Nil for another field.
+  fileprivate mutating func field17() -> UnsafeRawBufferPointer? {
+    byte() == 0x01 ? content() : nil
+  }
 }

@@ -79,6 +79,7 @@ enum RecordScanner {
         start: first, count: record.headers.count + field.count)
     }
     record.headerCount += 1
+    if header.name.count == "distlog-id".utf8.count { record.mayHaveID = true }
     return true
   }
 

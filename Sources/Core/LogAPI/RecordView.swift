@@ -16,6 +16,8 @@ package struct RecordView {
   package var hasEmptyKey = false
   /// Whether an empty `value` stands for null, as in Kafka's tombstones.
   package var hasNullValue = false
+  /// Whether the name of a header is as long as `distlog-id`. Only a parsed record has this set.
+  var mayHaveID: Bool = false
 
   package init() {}
 

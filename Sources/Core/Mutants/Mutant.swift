@@ -237,6 +237,16 @@ package enum Mutant: String, CaseIterable, Codable, Sendable {
   case delayedEndAccepted
   /// Breaks rule 56: transactions and their producer ids outlive a restore or a recovery.
   case historyKeepsTransactions
+  /// Breaks rule 63: a verdict holds although the leader has since appended a record with one of its terms.
+  case verdictIgnoresRecentTerms
+  /// Breaks rule 63: a verdict holds although the leader does not know the terms of the records since.
+  case verdictIgnoresUnknownTerms
+  /// Breaks rule 63: a guard holds although records after its offset were removed.
+  case guardOutlivesRemoval
+  /// Breaks rule 63: a guard holds in a later log of the same name.
+  case guardOutlivesLog
+  /// Breaks rule 63: a write is a duplicate if its ids exist with other values.
+  case duplicateIgnoresValues
   /// Breaks the queues' invariant 1: a new leader looks for plain jobs only among those that are written later.
   case newLeaderSkipsJobs
   /// Breaks the queues' invariant 2: the outputs of a job that the worker has lost are stored.

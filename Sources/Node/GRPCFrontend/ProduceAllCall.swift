@@ -67,6 +67,9 @@ final class ProduceAllCall: AppendCaller, ServerCallHandler {
   private func append(_ parsed: Result<[ParsedRequest], OperationError>, on call: ServerCall) {
     do throws(OperationError) {
       let requests = try parsed.get()
+      for request in requests {
+        if let refusal = call.refusal(ofGuardsIn: request.view) { throw refusal }
+      }
       isIdempotent = try loop.appender.append(
         all: requests, for: self, rights: call.appendRights, mayForward: mayForward, span: call.span
       )
@@ -109,7 +112,11 @@ final class ProduceAllCall: AppendCaller, ServerCallHandler {
   }
 
   func failed(_ request: AppendBatch.Request, _ failure: LogFailure) {
-    finish(.failure(Status(failure, isIdempotent: isIdempotent)))
+    guard let offsets = failure.offsetsOfDuplicate else {
+      return finish(.failure(Status(failure, isIdempotent: isIdempotent)))
+    }
+    response.responses.append(ProduceResponse(duplicateAt: offsets, of: request))
+    if response.responses.count == submitted { finish(.success(response)) }
   }
 
   private func finish(_ result: Result<ProduceAllResponse, Status>) {

@@ -51,9 +51,10 @@ final class ProduceCall: AppendCaller, ServerCallHandler {
 
   @inline(__always)
   private func append(_ request: inout ParsedRequest, on call: ServerCall) {
-    if let refusal = appender.append(
-      &request, for: self, rights: call.appendRights, isStream: false, mayForward: mayForward,
-      span: call.span)
+    if let refusal = (request.view.hasGuards ? call.refusal(ofGuardsIn: request.view) : nil)
+      ?? appender.append(
+        &request, for: self, rights: call.appendRights, isStream: false, mayForward: mayForward,
+        span: call.span)
     {
       self.call = nil
       call.finish(error: refusal)
@@ -81,6 +82,9 @@ final class ProduceCall: AppendCaller, ServerCallHandler {
   func failed(_ request: AppendBatch.Request, _ failure: LogFailure) {
     guard let call else { return }
     self.call = nil
+    if let offsets = failure.offsetsOfDuplicate {
+      return call.finish(with: .success(ProduceResponse(duplicateAt: offsets, of: request)))
+    }
     call.finish(Status(failure, isIdempotent: request.isIdempotent))
   }
 
@@ -147,6 +151,14 @@ enum ProduceReply {
 }
 
 extension ProduceResponse {
+  /// For a request whose ids exist.
+  init(duplicateAt offsets: [UInt64], of request: AppendBatch.Request) {
+    self.init(offset: offsets.first ?? 0, lastOffset: offsets.last ?? 0, durability: .quorumSynced)
+    (duplicate, idsExist, recordOffsets) = (true, true, offsets)
+    guard request.route != nil else { return }
+    (partitions, recordPartitions) = (1, offsets.map { _ in 0 })
+  }
+
   init(_ request: AppendBatch.Request, term: UInt64) {
     self.init(
       offset: request.firstOffset, lastOffset: request.lastOffset,

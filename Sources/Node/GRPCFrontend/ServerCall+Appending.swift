@@ -1,3 +1,4 @@
+import LogAPI
 package import LogOperations
 package import RPC
 
@@ -8,6 +9,15 @@ extension ServerCall: AppendRights {
 
   package func refusal(ofAppendingTo log: String) -> OperationError? {
     objects.first == log ? nil : refusal(on: [log]).map { OperationError($0) }
+  }
+
+  /// A guard tells whether a key exists, so it needs the right to read its log.
+  func refusal(ofGuardsIn request: ProduceRequestView) -> OperationError? {
+    guard request.hasGuards, let authorization,
+      let log = try? LogName.produced(to: request.log, with: request.partitioner),
+      !authorization.permittedObjects(of: "/log.v1.Log/Consume")(log)
+    else { return nil }
+    return .aclDenied(subject: subject, action: "consume", object: log)
   }
 
   /// Continues a handler's `receive` with `done`, when another thread has parsed and validated the message.

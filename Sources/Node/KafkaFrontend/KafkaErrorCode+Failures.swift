@@ -45,7 +45,7 @@ extension KafkaErrorCode {
         .invalidTxnState
       case .producer(.transaction(.defaultLog)): .invalidTopicException
       case .producer(.transaction(.tooManyRanges)): addressee.storage
-      case .offsetMismatch, .log(.partitionNeeded): .invalidRequest
+      case .offsetMismatch, .guarded, .unsearched, .log(.partitionNeeded): .invalidRequest
       case .log(.notFound): .unknownTopicOrPartition
       case .log(.exists): .topicAlreadyExists
       case .log(.beyondEnd): .offsetOutOfRange

@@ -272,7 +272,7 @@ extension LogSettings {
   }
 
   fileprivate var isWritable: Bool {
-    !isClosed && readOnly <= 0 && expires == 0 && queue == nil && !holdsJSON
+    !isClosed && readOnly <= 0 && expires == 0 && queue == nil && !holdsJSON && !isIndexed
   }
   fileprivate var hasLimits: Bool {
     retentionBytes > 0 || retentionMs > 0 || retentionRecords > 0 || expires > 0 || idleMs > 0

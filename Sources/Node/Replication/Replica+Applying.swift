@@ -39,6 +39,7 @@ extension Replica {
     for entry in states.pending where entry.header.index >= index { space.ledger.withdraw(entry) }
     states.truncate(from: index)
     diskQueue.unblock()
+    recentTerms.forget()
   }
 
   func apply(through index: UInt64) {

@@ -34,6 +34,7 @@ package final class Replica<D: Disk> {
   var appends = AppendQueue()
   var unwritten: UnwrittenAnswers = .init()
   var repeatedEntries: RepeatedEntries = .init()
+  let recentTerms: RecentTerms = RecentTerms()
   var forwarder: Forwarder
   let coordinators: [any Coordinator]
   var work: CoordinatorWork = CoordinatorWork()

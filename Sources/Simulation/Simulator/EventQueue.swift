@@ -28,6 +28,7 @@ struct EventQueue {
     case topics
     case queues
     case keyedLogs
+    case guards
     case transactions
     case bucketTick
     indirect case bucket(node: Int, incarnation: Int, SimulatedBucket.Event)

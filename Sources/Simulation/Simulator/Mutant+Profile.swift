@@ -103,6 +103,9 @@ extension Mutant {
     case .jobEndNeedsSpace, .notesTakeAllRoom: .drain
     case .delaysBeginByClusterTime, .falseStampsStay, .schedulesRunEarly: .skew
     case .onlyOffsetsHold: .topics
+    case .verdictIgnoresRecentTerms, .verdictIgnoresUnknownTerms, .guardOutlivesRemoval,
+      .guardOutlivesLog, .duplicateIgnoresValues:
+      .guards
     case .offsetsIgnoreGeneration, .generationBeforeCommit, .rebalanceEndsEarly,
       .failoverEndsSessions:
       .groups

@@ -53,6 +53,8 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
   case drain
   /// Queues on servers that all restart, a minority with wrong clocks. Delays and windows are judged by the true time.
   case skew
+  /// Writers with guards and ids race for a few keys.
+  case guards
 
   var hasQueues: Bool { self == .queues || self == .drain || self == .skew }
   var hasKeyedLogs: Bool { self == .compaction || self == .transactions || self == .bucket }
@@ -63,7 +65,8 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
 
   /// Whether it adds clients, which need the latest feature level, to the faults of another profile.
   var addsClients: Bool {
-    self == .groups || self == .producers || self == .topics || hasQueues || hasKeyedLogs
+    self == .groups || self == .producers || self == .topics || self == .guards || hasQueues
+      || hasKeyedLogs
   }
 
   /// Picks the faults of the servers for a profile that adds clients.
@@ -78,6 +81,7 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
 
   /// Picks a profile by seed. Profiles that need a rare combination of faults are listed more than once.
   static func chosen(for seed: UInt64, _ random: inout SeededRandom) -> Profile {
+    if seed % 41 < 3, seed >= 2_500_000_000 { return .guards }
     if seed % 37 < 2, seed >= 2_100_000_000 { return seed % 37 == 0 ? .drain : .skew }
     if seed % 31 < 4, seed >= 2_000_000_000 { return .queues }
     // Seeds that have failed before there was this profile keep theirs.
@@ -118,7 +122,7 @@ extension Plan {
     if writer.random.oneIn(5) { writer.plan.conditions.largestRecord = 256 << 10 }
     switch profile {
     case .calm, .history, .groups, .producers, .topics, .compaction, .transactions, .bucket,
-      .prefix, .queues:
+      .prefix, .queues, .guards:
       break
     case .net, .crash, .disk, .leader, .all: writer.independentFaults(profile)
     case .elections: writer.elections()

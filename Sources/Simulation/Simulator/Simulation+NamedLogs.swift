@@ -286,7 +286,9 @@ extension Simulation {
   mutating func check(_ records: [Record], from offset: UInt64, of log: NamedLog) {
     if SequenceClients.logs.contains(log.name) { return checkSequences(records, of: log.id) }
     if TopicClients.owns(log.name) { return checkTopics(records, of: log.id) }
-    guard !GroupJob.owns(log.name), !JobBook.owns(log.name), log.name != StateKind.log else {
+    guard !GroupJob.owns(log.name), !JobBook.owns(log.name), log.name != StateKind.log,
+      log.name != GuardClients.log
+    else {
       return
     }
     for (place, record) in records.enumerated() {

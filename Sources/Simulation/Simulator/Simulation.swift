@@ -32,6 +32,7 @@ package struct Simulation {
   var topics: TopicClients?
   /// Nil outside the profiles `compaction`, `transactions` and `bucket`.
   var keyed: KeyedClients?
+  var guards: GuardClients?
   /// Nil unless `hasTransactions`.
   var transactions: TransactionClients?
   /// Nil unless the profile `hasQueues`.
@@ -143,6 +144,7 @@ package struct Simulation {
     startKafkaConsumers()
     startTopics()
     startKeyedLogs()
+    startGuards()
     startTransactions()
     tickBucket()
     if sequences != nil { queue.add(.sequences, at: 500_000_000) }
@@ -229,6 +231,7 @@ package struct Simulation {
     case .topics: useTopics()
     case .queues: useQueues()
     case .keyedLogs: useKeyedLogs()
+    case .guards: useGuards()
     case .users(let isSecond): changeUsers(isSecond: isSecond)
     case .transactions: useTransactions()
     case .bucketTick: tickBucket()

@@ -66,6 +66,7 @@ package struct ForwardedAppend: ProtobufMessage {
   package var partitions: UInt32 = 0
   /// Whether the request is refused if its log has several partitions.
   package var needsOnePartition: Bool = false
+  package var verdict: Verdict?
 
   package init() {}
 
@@ -79,6 +80,7 @@ package struct ForwardedAppend: ProtobufMessage {
     FieldDescription(10, "stream", .message, of: "raft.v1.StreamWrite"),
     FieldDescription(11, "key_hashes", .uint64, repeated: true),
     FieldDescription(12, "partitions", .uint32), FieldDescription(13, "needs_one_partition", .bool),
+    FieldDescription(14, "verdict", .message, of: "raft.v1.Verdict"),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -97,6 +99,7 @@ package struct ForwardedAppend: ProtobufMessage {
       case .varint(11), .length(11): try reader.varints(tag, appendingTo: &keyHashes)
       case .varint(12): partitions = try reader.uint32()
       case .varint(13): needsOnePartition = try reader.bool()
+      case .length(14): try reader.message(into: &verdict)
       default: try reader.skip(tag)
       }
     }
@@ -116,6 +119,7 @@ package struct ForwardedAppend: ProtobufMessage {
     writer.packed(11, keyHashes) { $0.rawVarint($1) }
     writer.varint(12, partitions)
     writer.bool(13, needsOnePartition)
+    writer.message(14, verdict)
   }
 }
 

@@ -114,6 +114,10 @@ extension HTTPFrontend {
             }
             reply.json(text)
           case .failure(let error):
+            if case .write(let failure, _) = error, let offsets = failure.offsetsOfDuplicate {
+              let (first, next): (UInt64, UInt64) = (offsets.first ?? 0, (offsets.last ?? 0) + 1)
+              return reply.json("{\"offset\":\(first),\"nextOffset\":\(next),\"duplicate\":true}")
+            }
             guard case .write(.log(.stream(let why)), _) = error else { return reply.fail(error) }
             Self.respond(to: named, refusal: error, why, [], reply)
           }

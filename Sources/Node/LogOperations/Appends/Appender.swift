@@ -33,6 +33,7 @@ package final class Appender: @unchecked Sendable {
   /// Earlier batches of this turn, which took no more requests, and those of Kafka's producers.
   private var fullBatches: [AppendBatch] = []
   private var spares: [AppendBatch] = []
+  private var guarded: GuardedAppends = GuardedAppends()
   private var isTurnScheduled = false
   private lazy var tickQueue: TickQueue = .of(eventLoop)
   /// Nil if tracing is off.
@@ -65,6 +66,15 @@ package final class Appender: @unchecked Sendable {
     let log: String?
     do throws(OperationError) { log = try self.log(of: request, rights) } catch { return error }
     if let refusal = writeRefusal(mayForward) { return refusal }
+    if request.view.mayNeedVerdict, !isStream, needsVerdict(request.view, to: log) {
+      do throws(OperationError) {
+        if let refusal = request.prepared.map({ $0.refusal }) ?? validator.check(request.view) {
+          throw refusal
+        }
+        try add([request], to: [log], needsVerdict: true, for: caller, span)
+        return nil
+      } catch { return error }
+    }
     let batch = currentBatch(isStream: isStream)
     if !validator.addSingle(&request, log: log, to: batch, for: caller),
       let refusal = validator.add(
@@ -109,10 +119,25 @@ package final class Appender: @unchecked Sendable {
       throw .invalid("requests", "more than \(core.limits.batchRecords) records in all")
     }
     if let refusal = writeRefusal(mayForward) { throw refusal }
-    let batch = currentBatch(isStream: false)
-    for (var request, log) in zip(requests, logs) {
+    let isGuarded: Bool = zip(requests, logs).contains { needsVerdict($0.view, to: $1) }
+    try add(requests, to: logs, needsVerdict: isGuarded, for: caller, span)
+    return isIdempotent
+  }
+
+  /// Adds the valid requests of one call.
+  private func add(
+    _ requests: [ParsedRequest], to logs: [String?], needsVerdict: Bool,
+    for caller: any AppendCaller, _ span: Span?
+  ) throws(OperationError) {
+    let checks: [WriteCheck]? =
+      needsVerdict
+      ? try requests.map { each throws(OperationError) in try WriteCheck(each.view) } : nil
+    let batch: AppendBatch = try needsVerdict ? guardedBatch() : currentBatch(isStream: false)
+    for (place, var request) in requests.enumerated() {
+      let log: String? = logs[place]
       if let refusal = validator.add(
         &request, log: log, isAtomic: requests.count > 1, to: batch, for: caller,
+        check: checks?[place],
         partitions: core.partitionCount(of: log ?? LogName.default))
       {
         precondition(
@@ -121,8 +146,30 @@ package final class Appender: @unchecked Sendable {
       }
       tracer?.added(request, to: batch, by: caller.subject, call: span, mayBeginTrace: false)
     }
-    endTurnSoon()
-    return isIdempotent
+    if needsVerdict { begin(guarded: batch, for: caller) } else { endTurnSoon() }
+  }
+
+  /// The ids of jobs are their queue's business.
+  private func needsVerdict(_ request: ProduceRequestView, to log: String?) -> Bool {
+    request.hasGuards
+      || request.mayNeedVerdict && !LogName.needsQueue(request.log) && mayBeIndexed(log)
+  }
+
+  /// This server may not know yet that the index is on.
+  private func mayBeIndexed(_ log: String?) -> Bool {
+    log.map { runner.logs.named[$0]?.isQueue != true } ?? false
+  }
+
+  private func guardedBatch() throws(OperationError) -> AppendBatch {
+    guard !guarded.isFull else { throw OperationError(.overloaded(limit: GuardedAppends.maxBytes)) }
+    return emptyBatch()
+  }
+
+  private func begin(guarded batch: AppendBatch, for caller: any AppendCaller) {
+    guard let loop else { return }
+    let write: GuardedAppend = GuardedAppend(batch, by: caller.subject, on: loop)
+    guarded.add(write)
+    write.start()
   }
 
   /// Appends records to a log, all or none. The caller has checked the access rules.
@@ -189,12 +236,19 @@ package final class Appender: @unchecked Sendable {
     }
     guard records.count > 0 else { throw .invalid("records", "the request has no record") }
     if !core.runner.isMember, let refusal = core.memberRefusal { throw refusal }
-    let batch = currentBatch(isStream: false)
+    var check: WriteCheck?
+    if !records.guards.isEmpty || records.hasID && !records.needsQueue && mayBeIndexed(log) {
+      check = try records.withViews { views in
+        Result { () throws(OperationError) in try WriteCheck(records.guards, for: views) }
+      }.get()
+    }
+    let batch: AppendBatch = try check == nil ? currentBatch(isStream: false) : guardedBatch()
     records.withViews { views in
       batch.begin()
       for record in views { batch.add(view: record) }
       var condition: AppendBatch.Condition = condition(views)
       condition.needsQueue = records.needsQueue
+      condition.check = check.map(Unmanaged.passUnretained)
       condition.needsOnePartition =
         condition.route == nil && LogName.isPlain(name)
         && (condition.expectedOffset != nil || views.contains(where: \.hasKey))
@@ -207,7 +261,7 @@ package final class Appender: @unchecked Sendable {
       }
       tracer?.added(views, to: batch, by: caller.subject, call: span)
     }
-    endTurnSoon()
+    if check == nil { endTurnSoon() } else { begin(guarded: batch, for: caller) }
   }
 
   /// Carries out a write to a stream. The caller has checked the access rules.
@@ -260,7 +314,7 @@ package final class Appender: @unchecked Sendable {
     return batch
   }
 
-  /// Appends the requests of a detached batch after all earlier ones of Kafka's producers.
+  /// Appends the requests of a batch at the end of this turn, after those of earlier calls of this method.
   package func submit(_ batch: AppendBatch) {
     fullBatches.append(batch)
     endTurnSoon()
@@ -362,6 +416,10 @@ package final class Appender: @unchecked Sendable {
   private func takeBack(_ batch: AppendBatch, term: UInt64) {
     guard eventLoop.inEventLoop else {
       return eventLoop.execute { self.takeBack(batch, term: term) }
+    }
+    if !guarded.isEmpty, let write = guarded[batch] {
+      guard !write.goesOn() else { return }
+      guarded.remove(write)
     }
     if batch.writtenAt > 0 {
       let now = NIODeadline.now().uptimeNanoseconds

@@ -35,6 +35,9 @@ package struct CheckedRecords: Sendable {
   private var entries: [Entry] = []
   /// Whether their log must be a queue.
   package var needsQueue: Bool = false
+  /// They are stored only if all of these hold. The caller checks the right `consume`.
+  package var guards: [Guard] = []
+  private(set) var hasID: Bool = false
 
   package init(_ validator: RequestValidator) { self.validator = validator }
 
@@ -57,9 +60,10 @@ package struct CheckedRecords: Sendable {
       throw refusal
     }
     entries.append(entry)
+    hasID = hasID || record.headers.contains { $0.name.lowercased() == "distlog-id" }
   }
 
-  func withViews(_ body: ([RecordView]) -> Void) {
+  func withViews<Value>(_ body: ([RecordView]) -> Value) -> Value {
     bytes.withUnsafeBytes { bytes in body(entries.map { $0.view(in: bytes) }) }
   }
 

@@ -26,12 +26,17 @@ package final class RequestValidator: Sendable {
   ///   - log: the request's log, which the caller has checked; nil for the default log.
   ///   - isAtomic: whether the request is one of an atomic append. It must have passed `check`.
   ///   - partitions: of the log, as far as this server knows. Used only with a partitioner.
+  ///   - check: without one, a request with guards is refused.
   func add(
     _ parsed: inout ParsedRequest, log: String?, isAtomic: Bool = false, to batch: AppendBatch,
-    for caller: any AppendCaller, partitions: @autoclosure () -> Int32? = nil
+    for caller: any AppendCaller, check: WriteCheck? = nil,
+    partitions: @autoclosure () -> Int32? = nil
   ) -> OperationError? {
     if let refusal = parsed.prepared?.refusal { return refusal }
     if let refusal = refusal(of: parsed.view) { return refusal }
+    guard check != nil || !parsed.view.hasGuards else {
+      return .invalid("guards", "only Produce and ProduceAll take guards")
+    }
     batch.begin()
     var hasKey: Bool = false
     if let prepared = parsed.prepared {
@@ -54,6 +59,7 @@ package final class RequestValidator: Sendable {
     }
     var condition = AppendBatch.Condition(expectedOffset: parsed.view.expectedOffset)
     condition.needsQueue = LogName.needsQueue(parsed.view.log)
+    condition.check = check.map(Unmanaged.passUnretained)
     if parsed.view.producerID != 0 {
       condition.producer = ProducerStamp(
         id: parsed.view.producerID, epoch: parsed.view.producerEpoch, sequence: parsed.view.sequence
@@ -64,7 +70,7 @@ package final class RequestValidator: Sendable {
     } else if log != nil, hasKey || condition.expectedOffset != nil {
       condition.needsOnePartition = LogName.isPlain(parsed.view.log)
     }
-    defer { condition.route?.release() }
+    defer { withExtendedLifetime(check) { condition.route?.release() } }
     batch.keep(
       bytes: parsed.bytes, log: log, isAtomic: isAtomic,
       wantsInlineFailure: parsed.view.inlineFailures,
@@ -82,7 +88,7 @@ package final class RequestValidator: Sendable {
       parsed.view.producerID == 0, parsed.view.producerEpoch == 0, parsed.view.sequence == 0,
       parsed.view.expectedOffset == nil, parsed.view.partitioner == .unspecified,
       !parsed.view.record.hasEmptyKey, !parsed.view.record.hasNullValue,
-      !LogName.needsQueue(parsed.view.log),
+      !LogName.needsQueue(parsed.view.log), !parsed.view.hasGuards,
       refusal(of: parsed.view.record, at: nil) == nil
     else { return false }
     batch.add(

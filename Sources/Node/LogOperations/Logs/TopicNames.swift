@@ -44,7 +44,7 @@ extension LogName {
   }
 
   /// The log that the field of a produce request means; with a partitioner, its topic.
-  static func produced(
+  package static func produced(
     to log: UnsafeRawBufferPointer, with partitioner: KeyPartitioner,
     field: @autoclosure () -> String = "log"
   ) throws(OperationError) -> String {

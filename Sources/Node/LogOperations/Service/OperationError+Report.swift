@@ -171,6 +171,12 @@ extension ErrorReport {
           + "Read from the expected offset before you write again: an earlier try without a producer id may be there",
         metadata: [("next", "\(next)")] + (log.isEmpty ? [] : [("log", log)]))
     case .log(let why): self.init(why)
+    case .guarded(let why): self = OperationError(why).report
+    case .unsearched(let why):
+      self.init(
+        reason: .notReady,
+        "nothing was written, because its guards and ids are not checked: \(why)",
+        retryAfter: .milliseconds(200))
     case .producerTooFast:
       self.init(
         reason: .rateLimited,

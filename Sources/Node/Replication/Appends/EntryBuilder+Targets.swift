@@ -23,6 +23,9 @@ extension EntryBuilder {
     /// The limit of unfinished jobs; 0 unless the log is a queue.
     var maxJobs: UInt64 = 0
     var holdsJSON: Bool = false
+    var isIndexed: Bool = false
+    /// Set only together with `isIndexed`.
+    var compacts: Bool = false
   }
 
   /// Who writes to a queue.
@@ -58,7 +61,8 @@ extension EntryBuilder {
     let settings: LogSettings = log.settings
     return Target(
       log: log.id, refusal: settings.appendRefusal(name),
-      maxJobs: settings.queue?.effective.maxJobs ?? 0, holdsJSON: log.holdsJSON)
+      maxJobs: settings.queue?.effective.maxJobs ?? 0, holdsJSON: log.holdsJSON,
+      isIndexed: log.isIndexed, compacts: log.isIndexed && log.compacts)
   }
 
   /// Why a log of JSON refuses these records; nil if it does not, or if the log has another type. An empty value is a tombstone,

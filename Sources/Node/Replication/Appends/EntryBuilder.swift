@@ -25,8 +25,8 @@ package struct EntryBuilder {
   }
 
   let batch: FrameBatch
-  private let term: UInt64
-  private let committed: UInt64
+  let term: UInt64
+  let committed: UInt64
   private(set) var tail: LogTail
   private var open: Open?
   /// The log of the open part; nil if no part is open.
@@ -46,6 +46,11 @@ package struct EntryBuilder {
   let defaultRefusal: LogRefusal?
   /// The last request's `log`, and the id of that log, which takes any records. Saves the search for the next request.
   var lastTarget: (place: Int32?, log: UInt64)?
+  /// The same for an indexed log, whose records are checked.
+  private var lastIndexed: (place: Int32?, target: Target)?
+  /// The id of the current history.
+  let history: UInt64
+  let recentTerms: RecentTerms
   /// The append time of this batch's entries, in nanoseconds since 1970. Never earlier than that of previous entries.
   package let logTime: UInt64
   /// The cluster time, by which logs expire; 0 if it is unknown. `logTime` is later if a clock was wrong.
@@ -67,6 +72,7 @@ package struct EntryBuilder {
     _ batch: FrameBatch, after tail: LogTail, _ producers: ProducerTable, _ logs: LogTable,
     _ settings: LogSettings, term: UInt64, committed: UInt64, clock: UInt64,
     latestClock: UInt64? = nil, answered: UInt64? = nil, limits: SubjectLimits = SubjectLimits(),
+    history: UInt64 = 0, recentTerms: RecentTerms = RecentTerms(),
     mayCreate: @escaping (String, String) -> Bool = { _, _ in false },
     earlierEntry: @escaping (UInt64) -> RepeatedEntries.Lookup = { _ in .known(nil) }
   ) {
@@ -79,6 +85,7 @@ package struct EntryBuilder {
     (self.term, self.committed, self.clock) = (term, committed, clock)
     self.latestClock = latestClock ?? clock
     self.limits = limits
+    (self.history, self.recentTerms) = (history, recentTerms)
     self.mayCreate = mayCreate
     self.earlierEntry = earlierEntry
     logTime = max(clock, tail.lastLogTime)
@@ -90,7 +97,7 @@ package struct EntryBuilder {
 
   /// Appends the requests to the entries being built, or records why a request is rejected.
   mutating func place(_ batch: AppendBatch) {
-    lastTarget = nil
+    (lastTarget, lastIndexed) = (nil, nil)
     batch.placeEach { request, condition, subject, records in
       place(request, of: batch, condition, subject, records)
     } atomically: { requests, subject in
@@ -134,9 +141,13 @@ package struct EntryBuilder {
         of: .init(log: log, condition: condition, records: records), for: subject)
     } else if let lastTarget, lastTarget.place == request.log {
       target = Target(log: lastTarget.log)
+    } else if let lastIndexed, lastIndexed.place == request.log {
+      target = lastIndexed.target
     } else {
       target = self.target(requests.log(of: request), for: subject)
-      if target.refusal == nil, !target.isMissing, target.maxJobs == 0, !target.holdsJSON {
+      if target.isIndexed {
+        lastIndexed = (request.log, target)
+      } else if target.refusal == nil, !target.isMissing, target.maxJobs == 0, !target.holdsJSON {
         lastTarget = (request.log, target.log)
       }
     }
@@ -146,6 +157,13 @@ package struct EntryBuilder {
     }
     if request.needsOnePartition, let failure = refusal(ofPlainName: target.log) {
       return .refused(failure)
+    }
+    if target.isIndexed || condition?.check != nil, target.refusal == nil,
+      let failures = judge(
+        [.init(log: requests.log(of: request), condition: condition, records: records)],
+        in: [target])
+    {
+      return .refused(failures[0])
     }
     if let failure = failure(of: target, expecting: condition?.expectedOffset) {
       return .refused(failure)
@@ -207,6 +225,11 @@ package struct EntryBuilder {
       ensureEntry()
       return .refused(failure)
     }
+    if log?.isIndexed == true || condition?.check != nil,
+      let failures = judge([whole], in: [target(name, for: subject)])
+    {
+      return .refused(failures[0])
+    }
     // After the producer's check: a repeated request has an old offset.
     if let expected = condition?.expectedOffset, expected != offset {
       ensureEntry()
@@ -228,7 +251,7 @@ package struct EntryBuilder {
       Open(isNamed: true, stamp: nil, log: 0), change == LogChange(of: change.log)
     )
     if !isPlain || open != next || batch.openBodyBytes > Self.maxBytes { end() }
-    if !isPlain { lastTarget = nil }
+    if !isPlain { (lastTarget, lastIndexed) = (nil, nil) }
     guard records.count > 0 else {
       if !isPlain { append(LogChanges([change])) }
       return .placed(firstOffset: offset, timestamp: 0)
@@ -260,6 +283,9 @@ package struct EntryBuilder {
     {
       guard case .duplicate = known else { return requests.map { _ in known } }
       return repeated(requests, targets, stamp)
+    }
+    if targets.allSatisfy({ $0.refusal == nil }), let failures = judge(requests, in: targets) {
+      return failures.map { .refused($0) }
     }
     if let failure = prepare(&targets, for: requests, by: subject) {
       return requests.map { _ in .refused(failure) }
@@ -327,6 +353,9 @@ package struct EntryBuilder {
 
   // MARK: Building
 
+  /// The last entry so far, which may be open.
+  var lastIndex: UInt64 { open == nil ? tail.nextIndex - 1 : tail.nextIndex }
+
   /// Makes the answers wait for a commit. It proves that this server still leads, and so knows the current state.
   mutating func ensureEntry() { if entries.isEmpty, open == nil { append(LogChanges()) } }
 
@@ -392,6 +421,7 @@ package struct EntryBuilder {
     if log != 0, changed.isQueue { return append(jobs: records) }
     let first: UInt64 = log == 0 ? tail.nextOffset : batch.nextOffsetInPart
     if log == 0 { tail.nextOffset += UInt64(records.count) }
+    if log != 0, changed.isIndexed { noteTerms(of: records, at: first, of: log) }
     var timestamp: UInt64?
     while let record = records.next() {
       if timestamp == nil { timestamp = record.timestamp == 0 ? logTime : record.timestamp }

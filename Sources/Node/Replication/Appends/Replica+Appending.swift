@@ -97,10 +97,11 @@ extension Replica {
     let committed: UInt64 = committedIndex
     let clock: JobClock = jobClock
     let answered: UInt64? = unwritten.lastIndex
+    let history: UInt64 = latest.histories.current
     return EntryBuilder(
       frames, after: latest.tail, latest.producers, latest.logs, latest.settings,
       term: core.hard.term, committed: committed, clock: clock.earliest, latestClock: clock.latest,
-      answered: answered, limits: limits,
+      answered: answered, limits: limits, history: history, recentTerms: recentTerms,
       mayCreate: mayCreate, earlierEntry: entry)
   }
 

@@ -22,6 +22,7 @@ struct ChangedLogs {
   private(set) var partitions: UInt32 = 0
   /// Whether that log is a queue.
   private(set) var isQueue: Bool = false
+  private(set) var isIndexed: Bool = false
 
   /// A log of the table, with its complete parts.
   func log(_ id: UInt64, in table: borrowing LogTable) -> NamedLog? {
@@ -36,9 +37,10 @@ struct ChangedLogs {
   mutating func beginPart(
     of id: UInt64, in table: borrowing LogTable, _ batch: FrameBatch, afterBytes extra: UInt64
   ) {
-    var (count, takesJobs): (UInt32, Bool) = (0, false)
+    var (count, takesJobs, hasIndex): (UInt32, Bool, Bool) = (0, false, false)
     func begin(_ log: UnsafePointer<NamedLog>) {
       (count, takesJobs) = (log.pointee.partitions, log.pointee.isQueue)
+      hasIndex = log.pointee.isIndexed
       batch.beginPart(
         after: log.pointee.parts,
         bytesBefore: log.pointee.totalBytes
@@ -57,7 +59,7 @@ struct ChangedLogs {
       (changes[open].copy, changes[open].index) = (copy, 0)
       withUnsafePointer(to: &copies[copy], begin)
     }
-    (partitions, isQueue) = (count, takesJobs)
+    (partitions, isQueue, isIndexed) = (count, takesJobs, hasIndex)
   }
 
   mutating func endPart(_ batch: FrameBatch, in index: UInt64) -> PartHeader {

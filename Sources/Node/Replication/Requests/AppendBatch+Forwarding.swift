@@ -78,6 +78,7 @@ extension AppendBatch {
     forwarded.producerEpoch = condition.producer?.epoch ?? 0
     forwarded.sequence = condition.producer?.sequence ?? 0
     forwarded.expectedOffset = condition.expectedOffset
+    forwarded.verdict = condition.check?.takeUnretainedValue().verdict
     if let route = condition.route?.takeUnretainedValue() {
       (forwarded.keyHashes, forwarded.partitions) = (route.hashes, route.count)
     }
@@ -131,6 +132,7 @@ extension AppendBatch {
       } else {
         caller.check("produce", log, permits)
       }
+      if request.verdict?.guards.isEmpty == false { caller.check("consume", log, permits) }
     }
     let isValid = message.records.withUnsafeBytes { records in
       var rest = records
@@ -176,7 +178,9 @@ extension AppendBatch {
     let route =
       request.keyHashes.isEmpty
       ? nil : KeyRoute(hashes: request.keyHashes, among: request.partitions)
-    defer { withExtendedLifetime(route) {} }
+    let check: WriteCheck? = request.verdict.map { WriteCheck($0) }
+    defer { withExtendedLifetime((route, check)) {} }
+    condition.check = check.map(Unmanaged.passUnretained)
     if let route {
       guard route.hashes.count == request.recordCount else { return false }
       condition.route = .passUnretained(route)

@@ -58,6 +58,8 @@ package final class AppendBatch: @unchecked Sendable {
     /// Spreads the records over the partitions of the request's log. The batch keeps it alive from `keep` to `reset`, so
     /// that other requests count no references.
     package var route: Unmanaged<KeyRoute>?
+    /// For a request with guards or ids. Kept alive like `route`.
+    package var check: Unmanaged<WriteCheck>?
     /// Whether a Kafka producer has no earlier batch without an answer: see `ResendWatch`.
     package var isOldest: Bool = false
     /// For a transactional batch of a Kafka producer: the result of `place(ofTransactionalID:)`.
@@ -75,6 +77,7 @@ package final class AppendBatch: @unchecked Sendable {
 
     package var isNone: Bool {
       producer == nil && expectedOffset == nil && route == nil && transaction == nil && !needsQueue
+        && check == nil
     }
   }
 
@@ -126,6 +129,7 @@ package final class AppendBatch: @unchecked Sendable {
   var conditions: [Condition] = []
   var transactionalIDs: [String] = []
   private var routes: [KeyRoute] = []
+  private var checks: [WriteCheck] = []
   /// The sum of their `parts`.
   @exclusivity(unchecked) private var routedParts = 0
   /// The names of the requests' logs. Consecutive requests for the same log share one.
@@ -297,7 +301,10 @@ package final class AppendBatch: @unchecked Sendable {
         isAtomic: isAtomic,
         isIdempotent: condition.producer != nil, needsOnePartition: condition.needsOnePartition,
         route: condition.route))
-    if !condition.isNone { conditions.append(condition) }
+    if !condition.isNone {
+      conditions.append(condition)
+      if let check = condition.check { checks.append(check.takeUnretainedValue()) }
+    }
     if let route = condition.route?.takeUnretainedValue() {
       routes.append(route)
       routedParts += route.parts
@@ -343,6 +350,7 @@ package final class AppendBatch: @unchecked Sendable {
     runs.removeAll(keepingCapacity: runs.capacity <= 64 << 10)
     if !conditions.isEmpty {
       conditions.removeAll(keepingCapacity: conditions.capacity <= 64 << 10)
+      if !checks.isEmpty { checks = [] }
     }
     if !logs.isEmpty { logs.removeAll(keepingCapacity: logs.capacity <= 64 << 10) }
     if !streams.isEmpty { streams = [] }
@@ -431,6 +439,15 @@ package final class AppendBatch: @unchecked Sendable {
     case .refused(let failure):
       if !requests[index].wantsInlineFailure { runs[number].caller.cut = failure }
       refuseOne(index, of: number, failure)
+    }
+  }
+
+  /// Takes back the refusal of all requests, so that they can be submitted again.
+  package func reopen() {
+    refusals = []
+    for number in runs.indices {
+      (runs[number].outcome, runs[number].firstRefusal) = (.open, nil)
+      runs[number].caller.cut = nil
     }
   }
 

@@ -7,7 +7,7 @@ extension LogFailure {
 
   var forwarded: ForwardedFailure {
     switch self {
-    case .draining, .notLeader, .noLeader: .init(Self.fromNonLeader)
+    case .draining, .notLeader, .noLeader, .unsearched: .init(Self.fromNonLeader)
     case .diskFull(let file): .init(2, [], [file])
     case .majorityLacksSpace(let text): .init(2, [1], [text])
     case .outOfFiles(let file): .init(3, [], [file])
@@ -15,6 +15,7 @@ extension LogFailure {
     case .fenced(let reason): .init(5, [], [reason])
     case .overloaded(let limit): .init(6, [UInt64(limit)])
     case .producerTooFast: .init(7)
+    case .guarded(let why): .init(50, [why.kind.rawValue] + why.numbers, [why.log])
     case .offsetMismatch(let next, let log): .init(8, [next], [log])
     case .leadershipLost(let term, let index): .init(9, [term, index])
     case .producer(.unknown): .init(10)
@@ -94,6 +95,10 @@ extension LogFailure {
     case 37: self = .log(.queue(text(0), .unconverted))
     case 38: self = .log(.queue(text(0), .missing))
     default:
+      if failure.kind == 50, let kind = GuardRefusal.Kind(rawValue: number(0)) {
+        self = .guarded(GuardRefusal(kind, of: text(0), Array(failure.numbers.dropFirst())))
+        return
+      }
       if failure.kind == 22, let kind = StreamRefusal.Kind(rawValue: number(0)) {
         let why = StreamRefusal(
           kind: kind, number: number(1), end: number(2), isClosed: number(3) != 0,

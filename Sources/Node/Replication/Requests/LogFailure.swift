@@ -31,6 +31,10 @@ package indirect enum LogFailure: Error, Hashable, Sendable {
   case offsetMismatch(next: UInt64, log: String = "")
   /// Not written: the log does not exist, or takes no records.
   case log(LogRefusal)
+  /// Not written because of the request's guards, ids or tags.
+  case guarded(GuardRefusal)
+  /// Not written: this server could not find out in time whether the guards and ids allow it, for this reason.
+  case unsearched(String)
   /// Not written: the request was rejected before it started.
   case caller(CallerRefusal)
   /// The server lost leadership before the commit. The next leader may or may not have the records.

@@ -13,7 +13,7 @@ import Terms
 /// The records come from the machine's own log, with its packs, evictions, repairs and open transactions. The index files lie
 /// on a second disk, which loses power with the process, rots, loses files and fills up.
 final class SimulatedIndexes {
-  private struct Process {
+  struct Process {
     let incarnation: Int
     let indexes: TermIndexes<SimulatedDisk>
     let worker: IndexWorker<SimulatedDisk>
@@ -29,22 +29,34 @@ final class SimulatedIndexes {
 
   init(seed: UInt64) { random = SeededRandom(seed: seed) }
 
-  /// Lets the worker take some steps, and checks one search.
-  func step(_ replica: Replica<SimulatedDisk>, incarnation: Int, _ model: KeyedModel) throws {
+  /// Lets the worker take some steps.
+  /// - Parameter reader: is not kept, since it would hold the data folder's lock after the process has ended.
+  func advance(
+    _ replica: Replica<SimulatedDisk>, incarnation: Int, _ table: LogTable,
+    _ reader: LogReader<SimulatedDisk>
+  ) throws -> Process {
     let process: Process = try running(replica, incarnation)
-    // Not kept: it would hold the data folder's lock after the process has ended.
-    let reader: LogReader<SimulatedDisk> = LogReader(replica.engine, reach: .bucket)
     disturb()
     let (history, entry): (UInt64, UInt64) = (
       replica.applied.histories.current, replica.applied.position.index
     )
     lastKnown = max(lastKnown, entry, replica.core.commit, replica.engine.liveLogs?.asOfIndex ?? 0)
-    let table: LogTable = Self.indexing(replica.applied.logs)
     process.indexes.noteChanges(of: nil)
     process.worker.retry()
     for _ in 0..<random.below(8) {
       _ = process.worker.step(reader) { (table, history, entry) }
     }
+    return process
+  }
+
+  /// The same for the keyed logs. Then checks one search.
+  func step(_ replica: Replica<SimulatedDisk>, incarnation: Int, _ model: KeyedModel) throws {
+    let reader: LogReader<SimulatedDisk> = LogReader(replica.engine, reach: .bucket)
+    let table: LogTable = Self.indexing(replica.applied.logs)
+    let process: Process = try advance(replica, incarnation: incarnation, table, reader)
+    let (history, entry): (UInt64, UInt64) = (
+      replica.applied.histories.current, replica.applied.position.index
+    )
     guard let log = KeyedClients.logs.compactMap({ table[$0] }).randomElement(using: &random),
       let sample = model[log][log.offsets].randomElement(using: &random)
     else { return }

@@ -1,0 +1,26 @@
+import Replication
+
+/// The writes with guards or ids that one event loop has not answered yet. Confined to that event loop.
+struct GuardedAppends {
+  /// A write can wait for long, also after its client has left. So their memory has a limit.
+  static let maxBytes: Int = 64 << 20
+
+  /// By their batches.
+  private var writes: [ObjectIdentifier: GuardedAppend] = [:]
+  private var bytes: Int = 0
+
+  var isEmpty: Bool { writes.isEmpty }
+  var isFull: Bool { bytes >= Self.maxBytes }
+
+  subscript(batch: AppendBatch) -> GuardedAppend? { writes[ObjectIdentifier(batch)] }
+
+  mutating func add(_ write: GuardedAppend) {
+    writes[ObjectIdentifier(write.batch)] = write
+    bytes += write.cost
+  }
+
+  mutating func remove(_ write: GuardedAppend) {
+    writes[ObjectIdentifier(write.batch)] = nil
+    bytes -= write.cost
+  }
+}

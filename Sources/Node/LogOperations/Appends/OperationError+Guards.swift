@@ -1,0 +1,55 @@
+import LogAPI
+import Replication
+
+extension OperationError {
+  init(_ why: GuardRefusal) {
+    let (log, record): (String, String) = (why.log, "records[\(why.number)].headers")
+    switch why.kind {
+    case .keyConflict: self.init(conflict: "key", why, "a key of the guard has a newer record")
+    case .tagConflict: self.init(conflict: "tag", why, "a tag of the guard has a newer record")
+    case .idConflict, .duplicate:
+      self.init(conflict: "id", why, "an id of this write belongs to a different write")
+    case .repeatedID:
+      self.init(
+        reason: .conflict,
+        "two records for the log \"\(log)\" have the same id: nothing was written",
+        metadata: [("log", log), ("term", "id")])
+    case .restored: self.init(stale: "restored", why, "the cluster was restored or recovered")
+    case .recreated: self.init(stale: "recreated", why, "the log was deleted and created again")
+    case .removed: self.init(stale: "removed", why, "records after its offset were removed")
+    case .beyondEnd:
+      let ends: ArraySlice<UInt64> = why.numbers.dropFirst()
+      self = .offsetOutOfRange(offset: why.number, available: (ends.min() ?? 0)..<(ends.max() ?? 0))
+    case .notIndexed:
+      self.init(
+        reason: .notIndexed,
+        "a guard needs an index, and the log \"\(log)\" has none: run `distlog-client log set \(log) --index on`",
+        metadata: [("log", log)])
+    case .uncheckedID:
+      self = .invalid(
+        record,
+        "an indexed log takes the header distlog-id only in single calls, not on ProduceStream: use Produce"
+      )
+    case .tooManyTags: self = .invalid(record, "more than 8 headers distlog-tag")
+    case .tooManyIDs: self = .invalid(record, "more than one header distlog-id")
+    case .compacted:
+      self = .invalid(
+        record, "the log \"\(log)\" is compacted, so its index cannot have tags or ids: use keys")
+    case .searchAgain: self.init(.unsearched("the log has changed meanwhile"))
+    }
+  }
+
+  private init(conflict term: String, _ why: GuardRefusal, _ text: String) {
+    self.init(
+      reason: .conflict,
+      "\(text), at offset \(why.number) of the log \"\(why.log)\": nothing was written",
+      metadata: [("log", why.log), ("offset", "\(why.number)"), ("term", term)])
+  }
+
+  private init(stale cause: String, _ why: GuardRefusal, _ text: String) {
+    self.init(
+      reason: .guardStale,
+      "the guard for the log \"\(why.log)\" cannot be checked, because \(text): nothing was written",
+      metadata: [("log", why.log), ("cause", cause)])
+  }
+}

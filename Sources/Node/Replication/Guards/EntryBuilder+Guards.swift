@@ -1,0 +1,159 @@
+import ClusterProtocol
+import CommitLog
+import LogState
+import Mutants
+import Terms
+
+/// The leader's part of guards and ids, which `WriteCheck` explains.
+extension EntryBuilder {
+  /// A request with a verdict, and its log as of the entries so far.
+  private struct Checked {
+    let name: String
+    let verdict: Verdict
+    let id: UInt64
+    let offsets: Range<UInt64>
+    let removed: DeletionVector
+
+    func refusal(_ kind: GuardRefusal.Kind, _ numbers: [UInt64] = []) -> GuardRefusal {
+      GuardRefusal(kind, of: name, numbers)
+    }
+  }
+
+  private static let maxTags: Int = 8
+
+  /// Why requests that are appended together are not, for each of them; nil if their terms allow it.
+  /// - Parameter targets: none has a refusal.
+  @inline(never)
+  mutating func judge(_ requests: [AppendBatch.AtomicRequest], in targets: [Target])
+    -> [LogFailure]?
+  {
+    var checked: [Checked] = []
+    let refusal: GuardRefusal? =
+      collect(requests, targets, into: &checked) ?? refusal(ofVerdicts: checked)
+    guard let refusal else { return nil }
+    switch refusal.kind {
+    case .duplicate:
+      return requests.map { request in
+        let offsets: [UInt64] = request.check?.verdict.offsets ?? []
+        return .guarded(GuardRefusal(.duplicate, of: request.log ?? "default", offsets))
+      }
+    case .searchAgain, .keyConflict, .tagConflict, .idConflict: break
+    // These rest on the state of the log, which a server that no longer leads may not know.
+    default: ensureEntry()
+    }
+    return requests.map { _ in .guarded(refusal) }
+  }
+
+  @inline(never)
+  mutating func noteTerms(of records: BatchRecords, at offset: UInt64, of log: UInt64) {
+    recentTerms.sweep(at: nextIndex, committed: committed)
+    recentTerms.add(records, at: offset, of: log, in: term)
+  }
+
+  /// Why an indexed log refuses the terms of these records; nil if it does not.
+  static func flaw(ofTerms records: BatchRecords, in target: Target, mayHaveIDs: Bool)
+    -> (kind: GuardRefusal.Kind, place: Int)?
+  {
+    var rest: BatchRecords = records
+    while let record = rest.next() {
+      guard !record.headers.isEmpty else { continue }
+      var (tags, ids): (Int, Int) = (0, 0)
+      RecordTerm.forEach(in: record.headers) { kind, _ in
+        if kind == .id { ids += 1 } else { tags += 1 }
+      }
+      let place: Int = records.count - rest.count - 1
+      if target.compacts, tags + ids > 0 { return (.compacted, place) }
+      if tags > maxTags { return (.tooManyTags, place) }
+      if ids > 1 { return (.tooManyIDs, place) }
+      if ids > 0, !mayHaveIDs { return (.uncheckedID, place) }
+    }
+    return nil
+  }
+
+  /// Finds the requests that have a verdict for their log. Returns why one lacks it.
+  private func collect(
+    _ requests: [AppendBatch.AtomicRequest], _ targets: [Target], into checked: inout [Checked]
+  ) -> GuardRefusal? {
+    for (request, target) in zip(requests, targets) {
+      let name: String = request.log ?? "default"
+      let verdict: Verdict? = request.check?.verdict
+      guard target.isIndexed else {
+        if verdict?.guards.isEmpty == false { return GuardRefusal(.notIndexed, of: name) }
+        // Its finding may have kept the server from searching the other logs.
+        if let verdict, verdict.log != 0 { return outdated(name) }
+        continue
+      }
+      if let flaw = Self.flaw(ofTerms: request.records, in: target, mayHaveIDs: verdict != nil) {
+        return GuardRefusal(flaw.kind, of: name, [UInt64(flaw.place)])
+      }
+      guard let verdict, let log = logs[id: target.log] else { continue }
+      guard verdict.log == log.id, verdict.history == history else { return outdated(name) }
+      let offsets: Range<UInt64> = log.offsets.lowerBound..<nextOffset(of: log.id)
+      guard verdict.end <= offsets.upperBound else { return outdated(name) }
+      checked.append(
+        Checked(name: name, verdict: verdict, id: log.id, offsets: offsets, removed: log.removed))
+    }
+    return nil
+  }
+
+  /// Ids come before guards, so that a client without a producer can repeat a guarded write.
+  private func refusal(ofVerdicts all: [Checked]) -> GuardRefusal? {
+    func first(_ refusal: (Checked) -> GuardRefusal?) -> GuardRefusal? {
+      for request in all { if let found = refusal(request) { return found } }
+      return nil
+    }
+    return first { finding(of: $0, ofIDs: true) } ?? first(refusal(ofOrigins:))
+      ?? first { finding(of: $0, ofIDs: false) } ?? first(refusal(ofAge:))
+      ?? first(refusal(ofRemovals:))
+  }
+
+  private func finding(of request: Checked, ofIDs: Bool) -> GuardRefusal? {
+    let kind: GuardRefusal.Kind
+    switch (request.verdict.finding, ofIDs) {
+    case (.repeatedID, true): return request.refusal(.repeatedID)
+    case (.duplicate, true): kind = .duplicate
+    case (.id, true): kind = .idConflict
+    case (.key, false): kind = .keyConflict
+    case (.tag, false): kind = .tagConflict
+    default: return nil
+    }
+    // A record counts only while it exists.
+    let isGone: Bool = request.verdict.witnesses.contains {
+      !request.offsets.contains($0) || request.removed.contains($0)
+    }
+    return isGone ? outdated(request.name) : request.refusal(kind, request.verdict.witnesses)
+  }
+
+  private func refusal(ofOrigins request: Checked) -> GuardRefusal? {
+    for origin in request.verdict.guards {
+      if origin.history ?? history != history { return request.refusal(.restored) }
+      if origin.log != 0, origin.log != request.id, !Mutant.guardOutlivesLog.isOn {
+        return request.refusal(.recreated)
+      }
+      if case let offsets = request.offsets, origin.offset > offsets.upperBound {
+        return request.refusal(.beyondEnd, [origin.offset, offsets.lowerBound, offsets.upperBound])
+      }
+    }
+    return nil
+  }
+
+  private func refusal(ofAge request: Checked) -> GuardRefusal? {
+    let unsearched: Range<UInt64> = request.verdict.end..<request.offsets.upperBound
+    return recentTerms.lacks(request.verdict.hashes, in: unsearched, of: request.id, in: term)
+      ? nil : outdated(request.name)
+  }
+
+  /// A removed record may have had one of the terms. A bare offset 0 concerns only the records that remain.
+  private func refusal(ofRemovals request: Checked) -> GuardRefusal? {
+    let isStale: Bool = request.verdict.guards.contains { origin in
+      (origin.offset > 0 || origin.log != 0)
+        && (origin.offset < request.offsets.lowerBound
+          || request.removed.overlaps(origin.offset..<request.offsets.upperBound))
+    }
+    return isStale && !Mutant.guardOutlivesRemoval.isOn ? request.refusal(.removed) : nil
+  }
+
+  private func outdated(_ name: String) -> GuardRefusal {
+    GuardRefusal(.searchAgain, of: name, [lastIndex])
+  }
+}

@@ -1,0 +1,204 @@
+import ClusterProtocol
+package import CommitLog
+package import Indexing
+package import LogState
+import Mutants
+import Protobuf
+import Terms
+
+/// Searches a server's indexes for the ids and guards of one write, in bounded steps: see `WriteCheck`.
+///
+/// The ids of all its requests come first. If one exists, the guards do not matter. It is a value, so a step can run on a copy.
+package struct VerdictSearch: Sendable {
+  package enum Progress: Sendable {
+    case finished
+    /// The next step may have to wait for the disk.
+    case unfinished
+    /// A record with one of the terms is in an open transaction. Search anew after its end.
+    case open(offset: UInt64, log: UInt64)
+  }
+
+  /// A record of the write that has an id.
+  private struct Identified: Sendable {
+    /// In its request.
+    let place: Int
+    let key: [UInt8]
+    let value: [UInt8]
+    /// A stored record with this id; if there are several, one with the same key and value.
+    var found: (offset: UInt64, isSame: Bool)?
+  }
+
+  private struct Request: Sendable {
+    /// Nil unless this server knows it as an indexed log.
+    var log: AppliedLog?
+    let count: Int
+    var ids: [[UInt8]: Identified] = [:]
+    var verdict: Verdict
+  }
+
+  private struct Task: Sendable {
+    let request: Int
+    let isForIDs: Bool
+    var search: TermSearch
+  }
+
+  /// So many ids are still quick enough for an event loop.
+  private static let idsPerTask: Int = 32
+
+  private let logs: LogTable
+  private var requests: [Request] = []
+  /// The last one is next.
+  private var tasks: [Task] = []
+
+  /// - Parameter batch: has only this write. Each of its requests has a `WriteCheck`.
+  /// - Parameter entry: the last one that `logs` reflects, which is committed.
+  package init(_ batch: AppendBatch, in logs: LogTable, history: UInt64, entry: UInt64) {
+    self.logs = logs
+    var guardTasks: [Task] = []
+    for written in batch.atomicRequests {
+      let guards: [WriteCheck.Guard] = written.check?.guards ?? []
+      var request: Request = Request(count: written.records.count, verdict: Verdict())
+      request.verdict.guards = guards.map(\.origin)
+      defer { requests.append(request) }
+      guard let named = written.log.flatMap({ logs[$0] }), named.isIndexed else { continue }
+      let offsets: Range<UInt64> = named.offsets
+      request.log = AppliedLog(named, history: history, entry: entry)
+      (request.verdict.log, request.verdict.history) = (named.id, history)
+      request.verdict.end = offsets.upperBound
+      let ids: [RecordTerm] = Self.note(idsOf: written.records, in: &request)
+      for start in stride(from: 0, to: ids.count, by: Self.idsPerTask) {
+        let terms: TermSet = TermSet(Array(ids[start...].prefix(Self.idsPerTask)))
+        var search: TermSearch = TermSearch(terms, in: offsets)
+        search.maxRecords = Self.idsPerTask
+        tasks.append(Task(request: requests.count, isForIDs: true, search: search))
+      }
+      for each in guards {
+        let after: Range<UInt64> = (each.origin.offset..<UInt64.max).clamped(to: offsets)
+        var search: TermSearch = TermSearch(each.terms, in: after)
+        search.maxRecords = 1
+        guardTasks.append(Task(request: requests.count, isForIDs: false, search: search))
+      }
+      request.verdict.hashes = (ids + guards.flatMap(\.terms.terms)).map { term in
+        term.bytes.withUnsafeBytes { RecentTerms.hash(term.kind, $0) }
+      }
+    }
+    let isFlawed: Bool = requests.contains { $0.verdict.finding == .repeatedID }
+    tasks = isFlawed ? [] : guardTasks.reversed() + tasks
+  }
+
+  package mutating func step<D: Disk>(
+    _ indexes: TermIndexes<D>, _ reader: LogReader<D>, reach: Reach
+  ) throws(CommitLogError) -> Progress {
+    // A task costs an event loop little, but a write can have hundreds.
+    for _ in 0..<(reach == .memory ? 8 : 64) {
+      guard let (number, isForIDs) = tasks.last.map({ ($0.request, $0.isForIDs) }),
+        let log = requests[number].log
+      else { return .finished }
+      let last: Int = tasks.count - 1
+      let progress: TermSearch.Progress = try tasks[last].search.step(
+        in: log, indexes, reader, reach: reach)
+      for match in tasks[last].search.takeMatches() {
+        let id: UInt64 = requests[number].verdict.log
+        guard OpenOffsets(in: id, of: logs).producer(at: match.offset) == nil else {
+          return .open(offset: match.offset, log: id)
+        }
+        guard isForIDs else { return conflict(with: match, of: tasks[last]) }
+        Self.note(match, in: &requests[number])
+      }
+      guard progress != .unfinished else { return .unfinished }
+      guard progress == .finished else { continue }
+      tasks.removeLast()
+      if isForIDs, tasks.last?.isForIDs != true, judgeIDs() { tasks = [] }
+    }
+    return tasks.isEmpty ? .finished : .unfinished
+  }
+
+  /// Gives the requests their verdicts, when the search has finished.
+  package func attach(to batch: AppendBatch) {
+    for (written, request) in zip(batch.atomicRequests, requests) {
+      written.check?.verdict = request.verdict
+    }
+  }
+
+  private mutating func conflict(with match: TermSearch.Match, of task: Task) -> Progress {
+    let term: RecordTerm? = match.record.withUnsafeBytes(task.search.terms.firstMatch)
+    requests[task.request].verdict.finding = term?.kind == .tag ? .tag : .key
+    requests[task.request].verdict.witnesses = [match.offset]
+    tasks = []
+    return .finished
+  }
+
+  // MARK: Ids
+
+  /// Returns them in the order of the records.
+  private static func note(idsOf records: BatchRecords, in request: inout Request) -> [RecordTerm] {
+    var (rest, ids): (BatchRecords, [RecordTerm]) = (records, [])
+    while let record = rest.next() {
+      RecordTerm.forEach(in: record.headers) { kind, bytes in
+        guard kind == .id else { return }
+        let (id, place): ([UInt8], Int) = ([UInt8](bytes), records.count - rest.count - 1)
+        let own: Identified = Identified(
+          place: place, key: [UInt8](record.key), value: [UInt8](record.value))
+        if request.ids.updateValue(own, forKey: id) != nil { request.verdict.finding = .repeatedID }
+        ids.append(RecordTerm(.id, id))
+      }
+    }
+    return ids
+  }
+
+  private static func note(_ match: TermSearch.Match, in request: inout Request) {
+    match.record.withUnsafeBytes { record in
+      let (key, value): (UnsafeRawBufferPointer, UnsafeRawBufferPointer) = keyAndValue(of: record)
+      RecordTerm.forEach(in: record) { kind, bytes in
+        guard kind == .id, case let id = [UInt8](bytes), let own = request.ids[id] else { return }
+        let isSame: Bool =
+          own.key.elementsEqual(key)
+          && (own.value.elementsEqual(value) || Mutant.duplicateIgnoresValues.isOn)
+        if own.found == nil || isSame && own.found?.isSame == false {
+          request.ids[id]?.found = (match.offset, isSame)
+        }
+      }
+    }
+  }
+
+  private static func keyAndValue(of record: UnsafeRawBufferPointer) -> (
+    UnsafeRawBufferPointer, UnsafeRawBufferPointer
+  ) {
+    var reader: WireReader = WireReader(record)
+    var key: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
+    var value: UnsafeRawBufferPointer = key
+    while let tag = try? reader.next() {
+      switch tag {
+      case .length(1): value = (try? reader.content()) ?? value
+      case .length(8): key = (try? reader.content()) ?? key
+      default: try? reader.skip(tag)
+      }
+    }
+    return (key, value)
+  }
+
+  /// Sets the findings, when all ids are searched. Returns whether any of them exists.
+  private mutating func judgeIDs() -> Bool {
+    let all: [[Identified]] = requests.map { $0.ids.values.sorted { $0.place < $1.place } }
+    let found: [(request: Int, offset: UInt64, isSame: Bool)] = all.enumerated().flatMap {
+      number, ids in ids.compactMap(\.found).map { (number, $0.offset, $0.isSame) }
+    }
+    guard let first = found.first(where: { !$0.isSame }) ?? found.first else { return false }
+    guard first.isSame, found.count == all.reduce(0, { $0 + $1.count }) else {
+      requests[first.request].verdict.finding = .id
+      requests[first.request].verdict.witnesses = [first.offset]
+      return true
+    }
+    for (number, ids) in all.enumerated() {
+      guard let first = ids.first, let anchor = first.found?.offset else { continue }
+      // Records without an id were stored together with those that have one.
+      let start: UInt64 = anchor - min(anchor, UInt64(first.place))
+      var offsets: [UInt64] = Array(start..<start + UInt64(requests[number].count))
+      for own in ids { offsets[own.place] = own.found?.offset ?? 0 }
+      requests[number].verdict.finding = .duplicate
+      requests[number].verdict.witnesses = ids.compactMap(\.found?.offset)
+      requests[number].verdict.offsets = offsets
+    }
+    return true
+  }
+}
