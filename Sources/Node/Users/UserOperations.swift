@@ -44,10 +44,9 @@ package struct UserOperations: Sendable {
     if !caller.permits(Action.access.rawValue, LogName.default) {
       _ = try caller.require([(Action.clusterRead.rawValue, LogName.default)])
     }
-    // A linearizable read is quicker than `catchUp`, which is paced.
-    guard await core.runner.linearizableEnd() != nil,
-      let table = await core.runner.readState(\.access)
-    else { throw .noLeaderToAsk }
+    // A linearizable read is quicker than `AccessKeeper.catchUp`, which is paced.
+    try await core.runner.catchUp()
+    guard let table = await core.runner.readState(\.access) else { throw .notReady }
     return table
   }
 

@@ -118,6 +118,8 @@ def what_needs_a_server_that_cannot_catch_up_is_refused_with_steps_that_work(opt
             within(LONG, lambda d=disks, causes=causes: causes in str(d.alarms("COMMIT_STALLED")), "the leader says why")
             for command in ("log", "delete", "busy", "--yes"), ("cluster", "remove", failed.id, "--yes"), ("produce", "a b"):
                 disks.cluster.client(*command, "--timeout", "10s", code=75, says=causes)
+            if place == 0:
+                disks.cluster.client("group", "show", "g", "--timeout", "10s", code=75, says=causes)
             equal(Client(small).read("quiet", consistency=None), [b"first"], "what the small one serves")
             step(disks, failed)
             disks.cluster.client("log", "delete", "busy", "--yes")

@@ -29,7 +29,7 @@ package struct Cursors: Sendable {
     if request.wholeTopic {
       return try await TopicCursor.newest(request.name, of: request.log, core).info()
     }
-    guard await core.runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
+    try await core.runner.catchUp()
     let log = try core.partition(named: request.log, or: ErrorReport.useWholeTopic)
     guard let cursor = await core.runner.cursor(named: request.name, of: log.id) else {
       throw .noSuchCursor(request.name)
@@ -42,9 +42,7 @@ package struct Cursors: Sendable {
     _ request: ListCursorsRequest, permits: (_ log: String) -> Bool
   ) async throws(OperationError) -> ListCursorsResponse {
     if let prefix = request.logPrefix { return try await list(request, ofLogs: prefix, permits) }
-    if core.mayBeNew(request.log), await core.runner.linearizableEnd() == nil {
-      throw .noLeaderToAsk
-    }
+    if core.mayBeNew(request.log) { try await core.runner.catchUp() }
     let log = try core.log(named: request.log)
     try checkNames(in: request)
     if log.partitions > 1, LogName.isPlain(request.log) { return await list(request, ofTopic: log) }

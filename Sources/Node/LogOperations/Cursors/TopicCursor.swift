@@ -32,7 +32,7 @@ struct TopicCursor: Sendable {
     async throws(OperationError) -> TopicCursor
   {
     let topic: String = try LogName.wholeTopic(log)
-    guard await core.runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
+    try await core.runner.catchUp()
     guard let cursor = await TopicCursor(name, of: topic, core) else { throw .stopping }
     guard !cursor.partitions.isEmpty else { throw .noSuchLog(topic) }
     return cursor

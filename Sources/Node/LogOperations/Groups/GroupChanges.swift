@@ -384,7 +384,7 @@ struct GroupChanges {
 
   /// The group with all acknowledged changes, which a new or deposed leader may not have applied.
   private func find() async throws(OperationError) -> ConsumerGroup? {
-    guard await core.runner.linearizableEnd() != nil else { throw OperationError(.noLeader) }
+    try await core.runner.catchUp()
     return core.runner.logs.groups[name]
   }
 

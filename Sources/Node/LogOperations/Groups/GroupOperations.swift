@@ -56,7 +56,7 @@ package struct GroupOperations: Sendable {
   fileprivate func readRedriven(
     _ request: ReadGroupRequest, by caller: Requester
   ) async throws(OperationError) -> ReadGroupResponse {
-    guard await core.runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
+    try await core.runner.catchUp()
     guard let group = core.runner.logs.groups[request.group],
       [0, group.id].contains(request.groupID)
     else { throw .noSuchGroup(request.group) }
@@ -69,7 +69,7 @@ package struct GroupOperations: Sendable {
   fileprivate func describe(
     _ request: DescribeGroupRequest, by caller: Requester
   ) async throws(OperationError) -> GroupInfo {
-    guard await core.runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
+    try await core.runner.catchUp()
     let changes = GroupChanges(core: core, name: request.group, caller: caller)
     var preview: ResetPreview?
     var redrivePreview: RedrivePreview?

@@ -139,7 +139,7 @@ package struct KafkaGroupOperations: Sendable {
 
   /// Has all changes that were acknowledged before the call. The caller checks the access rules.
   package func current() async throws(OperationError) -> KafkaGroupView {
-    guard await core.runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
+    try await core.runner.catchUp()
     return try await known()
   }
 

@@ -9,7 +9,7 @@ extension LogServiceCore {
   /// Catches up with the leader if one of these logs may be newer than this server's state.
   package func catchUp(unlessItKnows logs: Set<String>) async throws(OperationError) {
     guard logs.contains(where: mayBeNew) else { return }
-    guard await runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
+    try await runner.catchUp()
   }
 
   package func isQueue(_ name: String) -> Bool {

@@ -32,7 +32,7 @@ struct QueueCommands: MethodTarget {
 
   init(_ call: MethodCall) async throws(OperationError) {
     try call.requireLeader()
-    guard await call.core.runner.linearizableEnd() != nil else { throw OperationError(.noLeader) }
+    try await call.core.runner.catchUp()
     (core, caller, rights) = (call.core, call.caller, call.rights)
   }
 

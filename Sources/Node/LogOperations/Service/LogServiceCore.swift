@@ -102,7 +102,7 @@ package final class LogServiceCore: Sendable {
   /// Throws unless the cluster has this level, which is above `FeatureLevel.floor`. A server that lags asks the leader first.
   func requireLevel(_ level: UInt32, for what: String) async throws(OperationError) {
     guard runner.logs.featureLevel < level else { return }
-    guard await runner.linearizableEnd() != nil else { throw OperationError(.noLeader) }
+    try await runner.catchUp()
     if runner.logs.featureLevel < level { throw needsLevel(level, for: what) }
   }
 

@@ -1,4 +1,4 @@
-import ReplicaAccess
+package import ReplicaAccess
 import Replication
 import NIOCore
 import Raft
@@ -29,8 +29,8 @@ final class ReadBarrier {
     let reads = UncheckedBox(linearizableReads)
     linearizableReads = []
     Task { [runner, eventLoop] in
-      let isDone = await runner.linearizableEnd() != nil
-      eventLoop.execute { for done in reads.value { done(isDone ? nil : .noLeaderToAsk) } }
+      let error: OperationError? = await runner.linearizableEnd() == nil ? runner.readRefusal : nil
+      eventLoop.execute { for done in reads.value { done(error) } }
     }
   }
 
@@ -63,5 +63,17 @@ final class ReadBarrier {
   private func poll() {
     guard admitRead() else { return pollSoon() }
     for done in exchange(&delayedReads, with: []) { done() }
+  }
+}
+
+extension ReplicaAccess {
+  /// Returns when this server has all that the cluster acknowledged before the call.
+  package func catchUp() async throws(OperationError) {
+    guard await linearizableEnd() != nil else { throw readRefusal }
+  }
+
+  /// Why `linearizableEnd` has no answer.
+  fileprivate var readRefusal: OperationError {
+    status.spaceShortage.map { OperationError(.majorityLacksSpace($0)) } ?? .noLeaderToAsk
   }
 }

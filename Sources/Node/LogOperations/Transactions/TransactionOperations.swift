@@ -47,7 +47,7 @@ package struct TransactionOperations: Sendable {
 
   /// Has all changes that were acknowledged before the call. The caller checks the access rules.
   package func current() async throws(OperationError) -> LogTable {
-    guard await core.runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
+    try await core.runner.catchUp()
     return core.runner.logs.named
   }
 

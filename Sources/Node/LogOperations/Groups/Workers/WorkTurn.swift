@@ -108,7 +108,7 @@ package struct WorkTurn {
       throw .invalid("extend", "needs the receipt of the batch")
     }
     // A server that has stood still must notice that its client has gone, before it replaces that client's newer member.
-    guard await loop.core.runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
+    try await loop.core.runner.catchUp()
     guard !Task.isCancelled else { throw .deadlineExceeded }
     guard request.purpose != .leave else {
       member.id = namesake.flatMap { isOtherInstance($0) ? nil : $0.id } ?? 0
@@ -213,7 +213,7 @@ package struct WorkTurn {
 
   /// Answers a worker that is no member any more.
   private mutating func expire() async throws(OperationError) {
-    guard await loop.core.runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
+    try await loop.core.runner.catchUp()
     // Two workers of one name would replace each other for ever, and their records would be blamed.
     // A late copy of this worker's own first request may have joined again.
     if let namesake, request.instance.isEmpty || namesake.instance != request.instanceNumber {
