@@ -151,7 +151,6 @@ package struct ClusterView {
         : isElsewhere(server)
           ? "other cluster"
           : replica == nil ? "does not answer" : progress.map { "\($0.state)" } ?? "up"
-      let sums = replica?.logs == 0 ? nil : replica
       table.add([
         server.id, server.address, role(server),
         replica.map { String($0.offsets.lowerBound) } ?? "-",
@@ -159,8 +158,8 @@ package struct ClusterView {
         replica.map { DecimalText.grouped($0.lagRecords) } ?? "-",
         replica.map { DecimalText.grouped($0.lagMilliseconds) } ?? "-",
         replica.map { ByteCountText.format($0.diskFreeBytes) } ?? "-",
-        sums.map { DecimalText.grouped($0.logs) } ?? "-",
-        sums.map { DecimalText.grouped($0.records) } ?? "-", state,
+        replica.map { DecimalText.grouped($0.logs) } ?? "-",
+        replica.map { DecimalText.grouped($0.records) } ?? "-", state,
       ])
     }
     let leader = status.leaderID.isEmpty ? "none" : status.leaderID
@@ -252,10 +251,8 @@ package struct ClusterView {
       entry.set("diskFreeBytes", replica.diskFreeBytes)
       entry.set("diskUsedBytes", replica.diskUsedBytes)
       entry.set("featureLevel", replica.featureLevel)
-      if replica.logs > 0 {
-        entry.set("logs", replica.logs)
-        entry.set("records", replica.records)
-      }
+      entry.set("logs", replica.logs)
+      entry.set("records", replica.records)
     }
     if let progress = status.progress.first(where: { $0.id == server.id }) {
       entry.set("matchIndex", progress.matchIndex)

@@ -7,7 +7,6 @@ enum ClusterSurvey {
   /// Tells clusters apart, also those that were restored with one cluster id.
   struct Identity: Equatable {
     let cluster: String
-    /// Empty before version 1.1.
     let instance: String
 
     init(_ list: GetServersResponse) { (cluster, instance) = (list.clusterId, list.instanceId) }

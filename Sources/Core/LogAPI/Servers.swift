@@ -39,7 +39,7 @@ package struct GetServersResponse: APIMessage {
   package var clusterId = ""
   /// Id of the leader; empty if none is known.
   package var leaderId = ""
-  /// The same on all members. Differs between clusters that were restored with one cluster id. Empty before 1.1.
+  /// The same on all members. Differs between clusters that were restored with one cluster id.
   package var instanceId = ""
   /// The cluster's feature level, as far as this server knows. 0 before 2.0.
   package var featureLevel: UInt32 = 0

@@ -105,7 +105,7 @@ package struct ReplicaStatus: APIMessage {
   package var writeDurations = NumberMap()
   package var term: UInt64 = 0
   package var appliedIndex: UInt64 = 0
-  /// Number of logs, with the default log; 0 before version 1.1.
+  /// Number of logs, with the default log.
   package var logs: UInt64 = 0
   /// Committed records of all logs that are not deleted.
   package var records: UInt64 = 0

@@ -73,7 +73,7 @@ private struct DescriptorReader {
     }
     return try ProtobufSchema.Field(
       jsonName: descriptor.text(10), kind: kind(of: value), shape: shape,
-      isDeprecated: WireFields(descriptor.contents(8)).number(3) == 1, name: descriptor.text(1),
+      name: descriptor.text(1),
       number: UInt32(truncatingIfNeeded: descriptor.number(3) ?? 0), oneof: descriptor.number(9))
   }
 

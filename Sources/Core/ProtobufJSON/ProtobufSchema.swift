@@ -19,7 +19,6 @@ package struct ProtobufSchema: Sendable {
     package let jsonName: String
     package let kind: Kind
     package let shape: Shape
-    package let isDeprecated: Bool
     let name: String
     let number: UInt32
     /// The position of its oneof in the message. A member of one is present even with its default value.

@@ -61,7 +61,6 @@ struct MethodDescriptions {
     } else {
       property = ["anyOf": [property, ["type": "null"]]]
     }
-    if field.isDeprecated { property["deprecated"] = true }
     return property
   }
 

@@ -37,7 +37,7 @@ package struct ServerReport: TableDrivenMessage {
   package var writeDurations = NumberMap()
   /// One more than the sum of the named logs' end offsets; 0 if unknown.
   package var namedRecords: UInt64 = 0
-  /// Number of logs, with the default log; 0 before version 1.1.
+  /// Number of logs, with the default log.
   package var logs: UInt64 = 0
   /// Committed records of all logs that are not deleted.
   package var records: UInt64 = 0

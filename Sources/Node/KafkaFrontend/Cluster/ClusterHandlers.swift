@@ -142,9 +142,9 @@ final class ClusterHandlers {
     guard call.reserve(keys.count * Self.coordinatorBytes) else {
       return call.closeConnection("no memory for the coordinators of \(keys.count) groups")
     }
-    confirmLeader(for: call) { brokers, isCurrent in
+    confirmLeader(for: call) { brokers, _ in
       call.map(keys) {
-        Self.coordinator(of: $0, type: request.keyType, brokers.leader, isCurrent: isCurrent, call)
+        Self.coordinator(of: $0, type: request.keyType, brokers.leader, call)
       } then: { all in
         var response: KafkaFindCoordinatorResponse = .init { $0.coordinators = all }
         if let only = all.first {
@@ -157,8 +157,7 @@ final class ClusterHandlers {
   }
 
   private static func coordinator(
-    of key: String, type: Int8, _ leader: KafkaMetadataResponse.Broker?, isCurrent: Bool,
-    _ call: AnyKafkaCall
+    of key: String, type: Int8, _ leader: KafkaMetadataResponse.Broker?, _ call: AnyKafkaCall
   ) -> KafkaFindCoordinatorResponse.Coordinator {
     func refusal(_ code: KafkaErrorCode, _ message: String)
       -> KafkaFindCoordinatorResponse.Coordinator

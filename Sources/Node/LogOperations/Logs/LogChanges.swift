@@ -116,23 +116,17 @@ extension LogServiceCore {
     } else {
       handle = try log(named: name)
     }
-    return await bucketThreads.runIfNeeded(
-      for: rights.subject, until: .now + BucketThreads.patience
-    ) {
-      self.describe(handle, $0)
-    }
+    return await bucketThreads.runIfNeeded(for: rights.subject) { self.describe(handle, $0) }
   }
 
   /// Adds where the records that a truncation deletes end. If that takes the bucket, retention adds it later.
-  private func locating(_ request: LogRequest, for subject: String) async -> LogRequest {
+  private func locating(_ request: LogRequest) -> LogRequest {
     var request: LogRequest = request
     let logs: CommittedLogs = runner.logs
     guard let first = logs.named[request.name] else { return request }
     if case .truncate(let offset) = request.action, !logs.groups.isEmpty {
-      let end: UInt64 = await bucketThreads.runIfNeeded(for: subject, until: .now) { attempt in
-        attempt.detail { try attempt.readers.logReader.deletedEnd(before: offset, of: first) } ?? 0
-      }
-      request.deletedEnd = (first.id, end)
+      let reader: LogReader<LinuxDisk> = LogReader(log: runner.log, reach: .disk)
+      request.deletedEnd = (first.id, (try? reader.deletedEnd(before: offset, of: first)) ?? 0)
     }
     return request
   }
@@ -143,8 +137,7 @@ extension LogServiceCore {
     if case .truncate = action {} else { try LogName.refuseFirstPartition(name) }
     let name = LogName.meant(by: name)
     guard LogName.isLog(name) else { throw .noSuchLog(name, field: "name") }
-    let request: LogRequest = await locating(
-      LogRequest(name, action, by: rights.subject), for: rights.subject)
+    let request: LogRequest = locating(LogRequest(name, action, by: rights.subject))
     let outcome = await runner.change(request, by: rights)
     if let failure = runner.failure(of: outcome) { throw OperationError(failure) }
     return outcome

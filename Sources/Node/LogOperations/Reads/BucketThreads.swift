@@ -72,11 +72,11 @@ package final class BucketThreads: Sendable {
   }
 
   /// Runs `work` on the caller's thread and, if it lacks details, again on one of these.
-  /// - Parameter deadline: from then on, the first result counts.
+  /// After `patience`, the first result counts.
   func runIfNeeded<Value: Sendable>(
-    for client: String, until deadline: ContinuousClock.Instant,
-    _ work: @escaping @Sendable (ReaderThread.Attempt) -> Value
+    for client: String, _ work: @escaping @Sendable (ReaderThread.Attempt) -> Value
   ) async -> Value {
+    let deadline: ContinuousClock.Instant = .now + Self.patience
     let attempt = ReaderThread.Attempt(ReaderThread.Job(), ThreadReaders(log, reach: .disk))
     let first: Value = work(attempt)
     guard attempt.lacksDetails else { return first }

@@ -76,7 +76,7 @@ extension Replica {
   private func noteReports(in packet: Packet, from node: NodeID) {
     guard packet.message.hasSpaceReport else { return }
     clock.note(packet.clock, of: node, voters: core.voters, at: now)
-    note(packet.space, from: node)
+    if let report = packet.space { note(report, from: node) }
     guard packet.message.isHeartbeatResponse else { return }
     upgrade.heard(level: packet.featureLevel, from: node)
     if core.role == .leader {

@@ -100,7 +100,7 @@ package final class ClusterRecovery<D: Disk> {
     state.initialCluster?.clusterID = "\(cluster)"
     try folder.file.write(state)
     try becomeOnlyMember(after: deletions)
-    try folder.beginAsOnlyMember(featureLevel: replica.engine.featureLevel)
+    try folder.beginAsOnlyMember()
     try folder.noteRepairFinished()
     return "\(cluster)"
   }

@@ -17,7 +17,7 @@ package struct SpaceReport: Sendable, Equatable {
 }
 
 extension SpaceReport {
-  /// Nil if the message has none, as from version 1.0.
+  /// Nil if the message has none.
   package init?(_ message: PeerMessage) {
     guard message.spaceWindow > 0 else { return nil }
     self.init(

@@ -30,7 +30,7 @@ extension Replica {
   /// On the leader: the room for commands that a follower has reported.
   package func room(of node: NodeID) -> UInt64 { space.cluster.room(of: node) }
 
-  func note(_ report: SpaceReport?, from node: NodeID) {
+  func note(_ report: SpaceReport, from node: NodeID) {
     space.heard(report, from: node, uncommitted: appends.bytes(after: committedIndex), at: now)
     chargeSnapshot(to: node)
     updateClusterSpace()

@@ -55,14 +55,9 @@ final class SpaceControl {
   // MARK: The other servers
 
   /// - Parameter uncommitted: bytes of entries that the report may not include yet.
-  func heard(
-    _ report: SpaceReport?, from node: NodeID, uncommitted: UInt64, at now: Instant
-  ) {
-    let ofOldVersion = SpaceReport(
-      room: .unlimited, window: .max, isExhausted: false, defaults: defaults)
+  func heard(_ report: SpaceReport, from node: NodeID, uncommitted: UInt64, at now: Instant) {
     cluster.heard(
-      report ?? ofOldVersion, from: node,
-      appended: ledger.appended - min(ledger.appended, uncommitted), at: now)
+      report, from: node, appended: ledger.appended - min(ledger.appended, uncommitted), at: now)
   }
 
   /// Returns whether a majority has just become exhausted.

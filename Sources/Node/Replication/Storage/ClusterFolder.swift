@@ -72,9 +72,7 @@ package struct ClusterFolder<D: Disk> {
   private var onlyMemberMark: String { path + "/always-only-member" }
 
   /// Makes `wasAlwaysOnlyMember` true, for a cluster with a new id; durable on return.
-  func beginAsOnlyMember(featureLevel: UInt32) throws(CommitLogError) {
-    // Below this level, version 0.12 can open the folder. It would add servers without removing the mark.
-    guard featureLevel >= FeatureLevel.packs else { return }
+  func beginAsOnlyMember() throws(CommitLogError) {
     _ = try disk.create(onlyMemberMark)
     try disk.syncFolder(path)
   }
@@ -175,9 +173,7 @@ package struct ClusterFolder<D: Disk> {
       throw error
     }
     try engine.close()
-    if state.phase == .forming, initialCluster.members.count == 1 {
-      try beginAsOnlyMember(featureLevel: engine.featureLevel)
-    }
+    if state.phase == .forming, initialCluster.members.count == 1 { try beginAsOnlyMember() }
     var done = state
     done.phase = .member
     try file.write(done)

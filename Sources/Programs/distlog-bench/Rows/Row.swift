@@ -36,8 +36,7 @@ struct Row: Codable {
   var mibPerSecond: Double
   var latencyMicroseconds: Latency?
   var serverMicrosecondsPerRecord: Double
-  /// Nil in reports of version 1.0.
-  var leaderMicrosecondsPerRecord: Double?
+  var leaderMicrosecondsPerRecord: Double
   var clientMicrosecondsPerRecord: Double
   var serverCores: Double
   var clientCores: Double
