@@ -164,7 +164,7 @@ def a_send_that_is_interrupted_while_it_waits_for_room_forgets_no_record(server,
 @check
 def an_interrupted_call_stops_no_other_thread(server, stride):
     stored, steps = sweep(server, "call", """
-        distlog.producing._MAX_PRODUCE_CALLS = 1
+        distlog.writers._MAX_PRODUCE_CALLS = 1
         def attempt(step):
             yield lambda: client.produce(step)
             elsewhere(client.produce, f"{step} after")

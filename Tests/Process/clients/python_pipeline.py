@@ -151,7 +151,7 @@ def a_write_returns_an_int_with_the_whole_acknowledgement(workspace):
         equal((isinstance(first, int), f"{first} {first!r}", json.dumps(first)), (True, "1 1", "1"))
         equal(vars(pickle.loads(pickle.dumps(first))), {
             "offsets": range(1, 3), "timestamp": next(client.consume(first)).timestamp, "term": client.cluster_status().term,
-            "is_quorum_synced": True, "is_duplicate": False, "places": []})
+            "is_quorum_synced": True, "is_duplicate": False, "ids_exist": False, "places": []})
         link.drops_responses = True
         repeated = pool.submit(client.produce, "f", "g")
         within(20, lambda: len(Client(node).read("told")) == 5, "the records are written")

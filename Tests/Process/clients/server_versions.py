@@ -95,6 +95,17 @@ def a_new_field_is_refused_until_the_level_has_risen(cluster: clusters.Cluster) 
 
 
 @check
+def no_server_of_1_5_gets_a_guard_or_a_filter_that_it_would_ignore(cluster: clusters.Cluster) -> None:
+    with leading(cluster, has_schedules=True) as leader, \
+            pythonlibrary.connect(cluster.nodes[0], at=leader, timeout=HANG) as client:
+        for call in (lambda: client.history("a", key="k"), lambda: next(client.consume(0, tags=["t"])),
+                     lambda: client.produce("v", guard=distlog.Guard(0)),
+                     lambda: client.produce_all(distlog.Append("a", ["v"], guard=distlog.Guard(0)))):
+            raises(distlog.DistlogError, call, "feature level 11")
+        equal(set(leader.calls), {"GetServers", "ListSchedules", "InitProducer"})
+
+
+@check
 def a_new_cluster_takes_new_fields(cluster: clusters.Cluster) -> None:
     with mock.patch.dict(versions.NEW_FIELDS, ZONES), pythonlibrary.connect(cluster.nodes[0]) as client:
         client.create_queue("q")

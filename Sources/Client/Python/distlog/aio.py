@@ -18,17 +18,18 @@ from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from contextlib import AsyncExitStack, aclosing
 from typing import TYPE_CHECKING, Any, Literal
 
-from . import forks, jobs, topics
+from . import forks, guards, jobs, topics
 from .administration import AdministrationCalls
 from .cluster import Cluster, is_temporary, trace_metadata
 from .consumer import Consumer
 from .groups.calls import GroupCalls, GroupOptions, config_of, start_of
 from .groups.session import Session
+from .histories import HistoryCalls
 from .jobs import Delay
 from .logs import LogCalls
 from .members.member import Member as Member
 from .messages import method
-from .producing import Producer as Producer, Writer, Writers
+from .producing import Producer as Producer
 from .queues import termination
 from .queues.calls import QueueCalls
 from .queues.job import Job
@@ -42,12 +43,13 @@ from .times import Seconds, seconds_of
 from .transactions import TransactionCalls
 from .types import Acknowledgement, Append, Cursor, DistlogError, Gap, OnLost, Record, Server as Server, Start, Stop, message_of
 from .users import UserCalls
+from .writers import Writer, Writers
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
 
 
-class Client(LogCalls, GroupCalls, QueueCalls, ScheduleCalls, TransactionCalls, UserCalls, AdministrationCalls):
+class Client(LogCalls, HistoryCalls, GroupCalls, QueueCalls, ScheduleCalls, TransactionCalls, UserCalls, AdministrationCalls):
     """A client of one cluster. Goes on at another server when one fails. Can be shared by any number of tasks,
     by event loops, and with forked children.
 
@@ -120,7 +122,8 @@ class Client(LogCalls, GroupCalls, QueueCalls, ScheduleCalls, TransactionCalls, 
 
     async def produce(self, *records: Record | str | bytes, log: str | None = None,
                       expected_offset: int | None = None, partitioner: topics.Partitioner | None = None, id: str | None = None,
-                      delay: Delay | None = None, at: datetime.datetime | None = None) -> Acknowledgement:
+                      delay: Delay | None = None, at: datetime.datetime | None = None,
+                      guard: guards.Guards = None) -> Acknowledgement:
         """Appends records, all or none, and returns the offset of the first one. They are on disk on a majority then.
 
         They are written once, even if servers fail meanwhile. If an error has `is_outcome_unknown`, they may be in the log.
@@ -128,8 +131,12 @@ class Client(LogCalls, GroupCalls, QueueCalls, ScheduleCalls, TransactionCalls, 
         With a `partitioner`, each record goes to the partition of its key, which the result has in `places`.
         Without one, a topic of several partitions refuses keys with PARTITION_NEEDED.
 
+        In an indexed log, `guard` is that of a `history`, or a list of guards. It raises `Conflict` if one of their keys or tags
+        has a later record. If all ids of the records exist with the same keys and values, nothing is written, and the result
+        `is_duplicate`, whatever the guard says. Any other use of an existing id is a `Conflict`. `id` is that of a single record.
+
         In a queue, the records are jobs. They are due after `delay` seconds, or `at` a time. One with an `id` is dropped if
-        another with that id is unfinished or has ended lately. For any other log, these arguments fail with NOT_A_QUEUE.
+        another with that id is unfinished or has ended lately. Where they have no effect, these arguments fail with NOT_A_QUEUE.
         """
         cluster: Cluster = self._cluster
         if log is None and len(records) > 1 and not self._has_named_log:
@@ -138,8 +145,9 @@ class Client(LogCalls, GroupCalls, QueueCalls, ScheduleCalls, TransactionCalls, 
 
         def write() -> Awaitable[Acknowledgement]:
             messages = list(map(self._message if self._tracing else message_of, records))
-            name = jobs.destination(log, partitioner) if jobs.add_headers(messages, id, delay, at) else log
-            return self._own_writers(cluster).lend(Writer.write, topics.destination(name, partitioner), messages, expected_offset)
+            name = jobs.destination(log, partitioner) if jobs.add_headers(records, messages, id, delay, at) else log
+            return self._own_writers(cluster).lend(Writer.write, topics.destination(name, partitioner), messages, expected_offset,
+                                                   guards.messages_of(guard))
         if not self._tracing:
             return await write()
         with self._tracing.send_span(log, len(records)):
@@ -172,9 +180,10 @@ class Client(LogCalls, GroupCalls, QueueCalls, ScheduleCalls, TransactionCalls, 
 
     def _request(self, append: Append) -> dict[str, Any]:
         log, messages = self._cluster.log(append.log), [self._message(record) for record in append.records]
-        if jobs.add_headers(messages, append.id, append.delay, append.at):
+        if jobs.add_headers(append.records, messages, append.id, append.delay, append.at):
             log = jobs.destination(log)
-        return {"log": log, "records": messages, "expected_offset": append.expected_offset}
+        return {"log": log, "records": messages, "expected_offset": append.expected_offset,
+                "guards": guards.messages_of(append.guard)}
 
     def _own_writers(self, cluster: Cluster) -> Writers:
         """Those of this process and event loop."""

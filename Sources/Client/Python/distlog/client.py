@@ -157,6 +157,7 @@ class Client:
 
     produce = blocking.call(aio.Client.produce)
     produce_all = blocking.call(aio.Client.produce_all)
+    history = blocking.call(aio.Client.history)
     latest = blocking.call(aio.Client.latest)
     offset = blocking.call(aio.Client.offset)
     cursor = blocking.call(aio.Client.cursor)
@@ -298,7 +299,7 @@ class Producer:
              at: datetime.datetime | None = None) -> concurrent.futures.Future[int]:
         """Adds a record. The result has its offset when it is on disk on a majority. Waits while too much is queued.
 
-        `id`, `delay` and `at` are as in `Client.produce`. If the log is no queue, they stop the producer.
+        `id`, `delay` and `at` are as in `Client.produce`. If the log cannot act on them, they stop the producer.
         """
         if self._process != os.getpid():
             sent = self._heir().send(record, id=id, delay=delay, at=at)

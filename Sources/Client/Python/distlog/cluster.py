@@ -39,7 +39,7 @@ _REFUSAL_DELAY = 2  # seconds within which a server refuses a wrong password
 
 
 def is_temporary(error: DistlogError) -> bool:
-    return error.code in _TEMPORARY or error.reason in _TEMPORARY_REASONS and not error._is_final
+    return error.code in _TEMPORARY and error.reason != "CONFLICT" or error.reason in _TEMPORARY_REASONS and not error._is_final
 
 
 def leaves_doubt(error: DistlogError) -> bool:
@@ -94,6 +94,11 @@ class Cluster:
 
     def close(self) -> None:
         self._channels.close()
+
+    @property
+    def has_new_fields(self) -> bool:
+        """Whether all servers know `versions.NEW_FIELDS`. False until one has answered."""
+        return self._level >= versions.LEVEL
 
     def log(self, name: str | None) -> str:
         """The log of a call: the one that it names, or else the client's."""

@@ -3,6 +3,8 @@
 from . import aio
 from .client import Client, Producer
 from .groups.calls import GroupInfo
+from .guards import Guard
+from .histories import History
 from .logs import LogInfo
 from .members.blocking_member import Member
 from .members.interrupts import HandlerTimeout
@@ -13,12 +15,13 @@ from .queues.schedules import ScheduleInfo
 from .reading import Batch
 from .status import AccessDecision, BucketStatus, BucketVerification, Checksum, ClusterStatus, Identity
 from .transactions import OpenTransaction
-from .types import NULL, Acknowledgement, Append, Cursor, DistlogError, Gap, PartitionOffset, QueueFull, Record, Server, Tail
+from .types import (NULL, Acknowledgement, Append, Conflict, Cursor, DistlogError, Gap, GuardStale, NotIndexed, PartitionOffset,
+                    QueueFull, Record, Server, Tail)
 from .users import AccessUpdate, Rule, UserInfo, random_password
 from .worker import work
 
 __all__ = ["NULL", "AccessDecision", "AccessUpdate", "Acknowledgement", "Append", "Batch", "BucketStatus", "BucketVerification",
-           "Checksum", "Client", "ClusterStatus", "Cursor", "DistlogError", "Gap", "GroupInfo", "HandlerTimeout", "Identity",
-           "Job", "JobErrorSummary", "JobInfo", "LogInfo", "Member", "NeverRetry", "OpenTransaction", "PartitionOffset",
-           "Producer", "QueueFull", "QueueInfo", "Record", "RetryAfter", "Rule", "ScheduleInfo", "Server", "Tail", "UserInfo",
-           "Work", "aio", "random_password", "work"]
+           "Checksum", "Client", "ClusterStatus", "Conflict", "Cursor", "DistlogError", "Gap", "GroupInfo", "Guard", "GuardStale",
+           "HandlerTimeout", "History", "Identity", "Job", "JobErrorSummary", "JobInfo", "LogInfo", "Member", "NeverRetry",
+           "NotIndexed", "OpenTransaction", "PartitionOffset", "Producer", "QueueFull", "QueueInfo", "Record", "RetryAfter",
+           "Rule", "ScheduleInfo", "Server", "Tail", "UserInfo", "Work", "aio", "random_password", "work"]

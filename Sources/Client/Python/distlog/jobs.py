@@ -1,4 +1,4 @@
-"""Turns the arguments `id`, `delay` and `at` of a write into the headers that a queue acts on."""
+"""Turns the arguments `id`, `delay` and `at` of a write into the headers that a queue, or an indexed log, acts on."""
 
 from __future__ import annotations
 
@@ -21,15 +21,26 @@ _MAX_DELAY: int = 36_525 * 86_400  # seconds
 SUFFIX: str = "@queue"
 
 
-def add_headers(messages: Sequence[Any], id: str | None, delay: Delay | None, at: datetime.datetime | None) -> bool:
-    """Replaces the headers that the records may have for these arguments. Returns whether any is given."""
+class GivenId(bytes):
+    """The header's value for `Record(id=...)`. The log must act on it, unlike on a header that is only copied."""
+
+
+def add_headers(records: Sequence[object], messages: Sequence[Any], id: str | None, delay: Delay | None,
+                at: datetime.datetime | None) -> bool:
+    """Replaces the headers that the messages may have for these arguments.
+
+    Returns whether any is given, here or as the `id` of one of the records from which the messages were made.
+    """
     if id is None and delay is None and at is None:
+        for record in records:
+            if isinstance(given := getattr(record, "headers", None), list) and any(type(value) is GivenId for _, value in given):
+                return True
         return False
     headers: dict[str, bytes] = _schedule(delay, at)
     replaced: set[str] = {_DELAY_HEADER, _AT_HEADER} if headers else set()
     if id is not None:
         if len(messages) > 1:
-            raise ValueError(f"`id` names one job, so the queue would drop {len(messages) - 1} of these {len(messages)} records")
+            raise ValueError(f"`id` names one job or event, not {len(messages)}: give each `Record` its own `id`")
         headers[ID_HEADER] = checked_id(id).encode()
         replaced.add(ID_HEADER)
     for message in messages:
@@ -41,20 +52,29 @@ def add_headers(messages: Sequence[Any], id: str | None, delay: Delay | None, at
     return True
 
 
+def has_id(message: Any) -> bool:
+    return any(header.name.lower() == ID_HEADER and header.value for header in message.headers)
+
+
+def is_job(message: Any) -> bool:
+    """Whether it has one of the headers."""
+    return any(header.name.lower() in (ID_HEADER, _DELAY_HEADER, _AT_HEADER) for header in message.headers)
+
+
 def checked_id(id: str) -> str:
     if not isinstance(id, str):
-        raise TypeError(f"a job's id is a str, not {type(id).__name__}")
+        raise TypeError(f"an id is a str, not {type(id).__name__}")
     if not 1 <= len(id.encode()) <= _MAX_ID_BYTES:
-        raise ValueError(f"a job's id has 1 to {_MAX_ID_BYTES} bytes, not {len(id.encode())}")
+        raise ValueError(f"an id has 1 to {_MAX_ID_BYTES} bytes, not {len(id.encode())}")
     return id
 
 
 def destination(log: str, partitioner: str | None = None) -> str:
-    """The name that makes servers refuse a write unless `log` is a queue. Those without queues refuse it, too."""
+    """The name that makes servers refuse a write unless `log` acts on its headers: a queue, or for ids an indexed log."""
     if partitioner is not None:
-        raise ValueError("`id`, `delay` and `at` are for queues, which have one partition and take no `partitioner`")
+        raise ValueError("`id`, `delay` and `at` are for logs with one partition, and take no `partitioner`")
     if not re.fullmatch(r"[A-Za-z0-9._-]{1,249}", log):
-        raise ValueError(f"`id`, `delay` and `at` are for queues, and {log!r} cannot be the name of one")
+        raise ValueError(f"{log!r} cannot be the name of a queue or an indexed log, which `id`, `delay` and `at` need")
     return log + SUFFIX
 
 

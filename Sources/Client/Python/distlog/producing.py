@@ -11,119 +11,24 @@ import math
 import os
 import threading
 import time
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Callable, Iterable
 from contextlib import closing, suppress
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
-from . import denials, forks, jobs, sends, topics
+from . import forks, jobs, sends, topics
 from .cluster import Cluster, in_doubt
 from .codes import StatusCode
 from .futures import AsyncOffsetFuture
 from .jobs import Delay
-from .messages import message
 from .pipeline import Pending, Pipeline
-from .runtime import Condition, Poller, Semaphore
+from .runtime import Condition, Poller
 from .times import Seconds, seconds_of
 from .types import Acknowledgement, DistlogError, PartitionOffset, Record, acknowledgement_of, framed_size
+from .writers import Writer, is_fault_of_a_record
 
-_Value = TypeVar("_Value")
-_ProduceRequest = message("log.v1.ProduceRequest")
-_ProduceAllRequest = message("log.v1.ProduceAllRequest")
 _MAX_BATCH_BYTES, _MAX_BATCH_RECORDS = 1 << 20, 10_000
-_MAX_PRODUCE_CALLS: int = 64  # at the same time; each needs a producer id
 _MAX_IN_FLIGHT = 64  # servers recognize only so many of a producer's latest requests
 _MAX_KEYED_IN_FLIGHT: int = 32  # the same with a partitioner
-_REFUSALS: tuple[str, ...] = ("OFFSET_MISMATCH", "LOG_", "QUEUE_FULL", "NOT_A_QUEUE")  # they use no sequence number
-
-
-class Writer:
-    """Writes one request at a time, with a producer id and a sequence number, so that it can be repeated."""
-
-    def __init__(self, cluster: Cluster, name: str = "") -> None:
-        self._cluster, self._name = cluster, name
-        self._identity: Any = None
-        self._sequence = 0
-
-    async def write(self, to: dict[str, Any], records: list[Any], expected_offset: int | None = None,
-                    is_in_doubt: bool = False) -> Acknowledgement:
-        """`to`: from `topics.destination`. `is_in_doubt`: a pipeline may have written these records."""
-        request = _ProduceRequest(**to, records=records, expected_offset=expected_offset)
-        return acknowledgement_of(await self._send("/log.v1.Log/Produce", request, [request], is_in_doubt))
-
-    async def write_all(self, appends: list[dict[str, Any]]) -> list[Acknowledgement]:
-        request = _ProduceAllRequest(requests=appends)
-        response = await self._send("/log.v1.Log/ProduceAll", request, request.requests)
-        return [acknowledgement_of(each) for each in response.responses]
-
-    def request(self, to: dict[str, Any], records: list[Any], after: int) -> Any:
-        """For a pipeline: the request that follows so many unacknowledged records. The last write must have succeeded."""
-        return _ProduceRequest(**to, records=records, producer_id=self._identity.producer_id,
-                               producer_epoch=self._identity.producer_epoch, sequence=self._sequence + after)
-
-    def advance(self, acknowledged: int) -> None:
-        self._sequence += acknowledged
-
-    def drop_identity(self) -> None:
-        self._identity = None
-
-    async def _send(self, path: str, request: Any, appends: Any, is_in_doubt: bool = False) -> Any:
-        while True:
-            if self._identity is None:
-                if self._name:  # a new epoch could displace a later producer of this name
-                    raise DistlogError(StatusCode.FAILED_PRECONDITION, "PRODUCER_UNKNOWN",
-                                       f'the producer "{self._name}" has lost its id, and another may have replaced it')
-                await self.identify(appends[0].log)
-            # The id is used again only if the outcome is known. Otherwise new records could be taken for a repetition.
-            identity, self._identity = self._identity, None
-            first = appends[0]
-            first.producer_id, first.producer_epoch = identity.producer_id, identity.producer_epoch
-            first.sequence = self._sequence
-            try:
-                response = await self._cluster.call(path, request)
-            except DistlogError as error:
-                error.is_outcome_unknown |= is_in_doubt
-                is_refused = _is_fault_of_a_record(error) or error.reason.startswith(_REFUSALS)
-                if is_refused and not error.is_outcome_unknown:
-                    self._identity = identity
-                # The servers remember only the latest producers. They say so before they write anything.
-                if error.reason != "PRODUCER_UNKNOWN" or error.is_outcome_unknown:
-                    raise
-                continue
-            for each in appends:
-                self._sequence += len(each.records)
-            self._identity = identity
-            return response
-
-    async def identify(self, log: str) -> None:
-        try:
-            self._sequence, self._identity = 0, await self._cluster.call("/log.v1.Producers/InitProducer", name=self._name)
-        except DistlogError as error:
-            error.is_outcome_unknown = False  # no record was sent
-            if error.reason == "ACL_DENIED" and "subject" in error.metadata:  # the request has named no log
-                details: dict[str, str] = dict(error.metadata, object=log.partition("@")[0])
-                text: str = f"{details['subject'] or 'a nameless certificate'} not permitted to produce to {details['object']}"
-                raise DistlogError(error.code, error.reason, text + denials.advice(details), details) from None
-            raise
-
-
-class Writers:
-    """Lends a writer to each call of `produce`."""
-
-    def __init__(self, cluster: Cluster) -> None:
-        self._cluster: Cluster = cluster
-        self._idle: list[Writer] = []
-        self._turns: Semaphore = Semaphore(cluster.runtime, _MAX_PRODUCE_CALLS)
-
-    async def lend(self, write: Callable[..., Awaitable[_Value]], *arguments: object) -> _Value:
-        """`write` is a method of `Writer`."""
-        return await self._turns.run(self._lend, write, arguments)
-
-    async def _lend(self, write: Callable[..., Awaitable[_Value]], arguments: tuple[object, ...]) -> _Value:
-        writer: Writer = self._idle.pop() if self._idle else Writer(self._cluster)
-        try:
-            return await write(writer, *arguments)
-        finally:
-            self._idle.append(writer)
 
 
 class _Client(Protocol):
@@ -166,6 +71,7 @@ class Producer:
         self._claiming: threading.RLock = threading.RLock()  # for event loops in several threads
         self._writer: Writer = Writer(self._cluster, name)
         self._may_stream: bool = False
+        self._has_ids: bool = False  # whether any record has had one; an indexed log takes none on a stream
         self._pipeline: Pipeline | None = None  # the latest
         self._work: asyncio.Future[None] | None = None  # runs only while there is something to do
         self._starts: int = 0
@@ -186,7 +92,7 @@ class Producer:
                    at: datetime.datetime | None = None) -> asyncio.Future[int]:
         """Adds a record. The result has its offset when it is on disk on a majority. Waits while too much is queued.
 
-        `id`, `delay` and `at` are as in `Client.produce`. If the log is no queue, they stop the producer.
+        `id`, `delay` and `at` are as in `Client.produce`. If the log cannot act on them, they stop the producer.
         """
         if len(self._waiting) >= self._max_waiting and not self._is_elsewhere:
             await self._wait(lambda: len(self._waiting) < self._max_waiting)
@@ -265,10 +171,12 @@ class Producer:
         return heir
 
     def _message(self, record: Record | str | bytes, id: str | None, delay: Delay | None, at: datetime.datetime | None) -> Any:
-        """For any thread. From the first record with one of these arguments on, requests say that the log must be a queue."""
+        """For any thread. From the first record with one of these arguments on, requests say that the log must act on them."""
         message: Any = self._client._message(record)
-        if jobs.add_headers([message], id, delay, at) and not self._to["log"].endswith(jobs.SUFFIX):
+        if jobs.add_headers([record], [message], id, delay, at) and not self._to["log"].endswith(jobs.SUFFIX):
             self._to = {"log": jobs.destination(self._to["log"].removesuffix(jobs.SUFFIX), self._to.get("partitioner"))}
+        if id is not None or isinstance(record, Record) and record.headers and jobs.has_id(message):
+            self._has_ids = True
         return message
 
     def _report(self) -> None:
@@ -369,7 +277,7 @@ class Producer:
 
     def _fits_stream(self, batch: Pending) -> bool:
         """A message above the servers' limit would end the stream, and leave its batches in doubt."""
-        return batch.size is not None and batch.size <= self._accepted_size
+        return batch.size is not None and batch.size <= self._accepted_size and not self._has_ids
 
     async def _stream(self, writer: Writer, pipeline: Pipeline) -> None:
         """Pipelines batches until none is left, or the first one needs `_write`."""
@@ -400,14 +308,20 @@ class Producer:
         """Writes the first batch in a call of its own, which finds the leader and is repeated. False if it is refused."""
         batch = self._batch(0)
         batch.doubts += 1
+        to: dict[str, Any] = self._to
+        if self._has_ids and not any(map(jobs.is_job, batch.records)):  # an indexed log takes the suffix only with an id
+            to = {**to, "log": to["log"].removesuffix(jobs.SUFFIX)}
         try:
-            first = await writer.write(self._to, batch.records, is_in_doubt=batch.doubts > 1)
+            first = await writer.write(to, batch.records, is_in_doubt=batch.doubts > 1)
         except Exception as error:
             if not (isinstance(error, DistlogError) and error.is_outcome_unknown):
                 batch.doubts -= 1
-            if not (isinstance(error, DistlogError) and _is_fault_of_a_record(error)) or self._in_doubt() > 1:
+            if not (isinstance(error, DistlogError) and is_fault_of_a_record(error)) or self._in_doubt() > 1:
                 raise
             self._narrow(writer, error)
+            return False
+        if first.ids_exist and not all(map(jobs.has_id, batch.records)):  # the other records are new, and were dropped too
+            self._batches[:1] = _halves(batch.records)
             return False
         self._acknowledge(first)
         return True
@@ -419,8 +333,8 @@ class Producer:
             if later.doubts:  # it may still arrive, with a sequence number that other records are about to get
                 writer.drop_identity()
                 later.doubts = 0
-        if half := len(records) // 2:
-            self._batches[:0] = Pending(records[:half]), Pending(records[half:])
+        if len(records) > 1:
+            self._batches[:0] = _halves(records)
         else:
             self._refusal = self._refusal or refusal
             self._fail(1, refusal)
@@ -463,13 +377,12 @@ class Producer:
         self._ended.notify()
 
 
+def _halves(records: list[Any]) -> tuple[Pending, Pending]:
+    return Pending(records[:len(records) // 2]), Pending(records[len(records) // 2:])
+
+
 def _count(batches: Iterable[Pending]) -> int:
     return sum(len(batch.records) for batch in batches)
-
-
-def _is_fault_of_a_record(error: DistlogError) -> bool:
-    # The message of INVALID_ARGUMENT begins with the field.
-    return error.reason in ("RECORD_TOO_LARGE", "MESSAGE_TOO_LARGE") or str(error).startswith("INVALID_ARGUMENT: records[")
 
 
 def _not_sent(cause: BaseException) -> DistlogError:

@@ -12,6 +12,7 @@ from typing import Any, TypedDict
 from . import topics
 from .cluster import SILENCE, Cluster, is_temporary
 from .codes import StatusCode
+from .guards import Guard, guard_of, terms_of
 from .losses import await_losses, loss_error, report_losses
 from .messages import message
 from .transactions import TransactionWait
@@ -35,6 +36,11 @@ class ReadOptions(TypedDict, total=False):
     """With `logs` or a topic: the `Batch.position` after which the read goes on."""
     on_gap: Callable[[Gap], object] | None
     """Called when the read goes on without records of a log. Without it or `on_lost`, a read that misses records fails."""
+    keys: Sequence[str | bytes]
+    """Reads only the records that have one of these keys, `key`, or one of the `tags`. A `Tail` counts only those."""
+    tags: Sequence[str | bytes]
+    with_guard: bool
+    """For `batches` of keys or tags in one log: each has the `guard` for the records up to its end."""
     linearizable: bool
     """Whether the server first asks the leader, so that it has all that was acknowledged before."""
     max_records: int
@@ -51,6 +57,7 @@ class Batch(list[Record]):
     next_offset: int
     end_offset: int
     position: bytes
+    guard: Guard  # only `with_guard`
 
 
 @dataclass
@@ -72,6 +79,9 @@ class Read:
     max_records: int = 1000
     max_bytes: int = 0
     all_partitions: bool = False
+    keys: Sequence[str | bytes] = ()
+    tags: Sequence[str | bytes] = ()
+    with_guard: bool = False
 
     @property
     def is_of_several(self) -> bool:
@@ -104,8 +114,8 @@ class Read:
                 raise ValueError('a read of `all_partitions` does not start at an offset, and stops at "end" or never')
         elif self.logs is None:
             return
-        elif self.log is not None or self.log_id or self.cursor or self.key:
-            raise ValueError("`logs` cannot be combined with `log`, `log_id`, `cursor` or `key`")
+        elif self.log is not None or self.log_id or self.cursor or self.key or self.keys or self.tags:
+            raise ValueError("`logs` cannot be combined with `log`, `log_id`, `cursor`, `key`, `keys` or `tags`")
         elif isinstance(self.start, (int, Tail)) or self.stop not in (None, "end"):
             raise ValueError('a read of `logs` starts at "earliest", "latest", a time or `position`, and stops at "end" or never')
 
@@ -114,7 +124,7 @@ class Read:
 
         `has_begun`: the topic has grown during the read, and partition 0 goes on at the cursor, or else as `request` would.
         """
-        if has_begun:
+        if has_begun and not (request and request.start):
             self.start, self.log_id = "earliest", 0
             if not self.cursor:
                 self._resumed = {"offset": request.offset, "log_id": request.log_id,
@@ -145,6 +155,7 @@ class Read:
     async def request(self) -> Any:
         """The first request. For one log it has offsets, since "latest" would mean another record after an outage."""
         request = _ConsumeRequest(max_records=self.max_records, max_bytes=self.max_bytes, key_filter=bytes_of(self.key),
+                                  keys=terms_of("keys", self.keys), tags=terms_of("tags", self.tags), with_guard=self.with_guard,
                                   heartbeat_ms=500, on_truncated=int(self.on_lost != "fail"), consistency=int(self.linearizable))
         if self.is_of_several:
             source: dict[str, Any] = ({"log": self.name, "whole_topic": True} if self.logs is None
@@ -157,7 +168,14 @@ class Read:
                 consistency=int(self.linearizable or bool(self.stop) or not self.position), **source))
             return request
         request.log, request.log_id = self.name, self.log_id
-        if not isinstance(self.start, int):
+        if isinstance(self.start, Tail) and self.start.records and (self.key or request.keys or request.tags):
+            # The search may be long, so the stream makes it. With `keys` or `tags`, that sends signs of life meanwhile.
+            request.log_id = (await locate(self.cluster, self.name, "earliest", self.log_id)).log_id
+            request.MergeFrom(_ConsumeRequest(consistency=1, **start_fields(self.start)))
+            if self.key and self.cluster.has_new_fields:
+                request.keys.append(request.key_filter)
+                request.ClearField("key_filter")
+        elif not isinstance(self.start, int):
             _resume(request, await locate(self.cluster, self.name, self.start, self.log_id))
         else:
             request.offset = self.start
@@ -168,7 +186,7 @@ class Read:
             request.MergeFrom(_ConsumeRequest(stop="STOP_TIMESTAMP", stop_timestamp_unix_nano=nanoseconds(self.stop)))
         elif self.stop is not None:
             end = (await locate(self.cluster, self.name, "latest")).end_offset if self.stop == "end" else self.stop
-            if self.stop == "end" and request.offset > end:
+            if self.stop == "end" and request.offset > end and not request.start:
                 raise DistlogError(StatusCode.OUT_OF_RANGE, "OFFSET_OUT_OF_RANGE",
                                    f"the log ends at offset {end}, before {request.offset}")
             request.MergeFrom(_ConsumeRequest(stop="STOP_OFFSET", stop_offset=end))
@@ -184,6 +202,8 @@ class Read:
         batch.log, batch.log_id = log, response.log_id
         batch.next_offset, batch.end_offset = response.next_offset, response.end_offset
         batch.position = self.position = response.position
+        if self.with_guard:
+            batch.guard = guard_of(response.guard)
         return batch
 
 
@@ -230,6 +250,9 @@ async def follow(cluster: Cluster, request: Any) -> AsyncGenerator[Any, None]:
             with closing(await cluster.start(server, "/log.v1.Log/ConsumeStream", request, silence)) as call:
                 asked = time.monotonic()
                 while (response := await call.read(silence)) is not None:
+                    if not response.records and not response.ByteSize():  # the server still searches for the start
+                        heard = time.monotonic()
+                        continue
                     if response.partitions > 1 and (topics.names_only(response.log, request.logs) or not is_of_several):
                         topics.check_one_log(request.log or response.log, response.partitions)
                     if response.records:
@@ -268,5 +291,6 @@ def _resume(request: Any, response: Any) -> None:
         request.position = response.position
         return
     request.log_id = response.log_id
-    if response.next_offset >= request.offset:
+    if request.start or response.next_offset >= request.offset:
+        request.ClearField("start")
         request.offset, request.history = response.next_offset, response.history

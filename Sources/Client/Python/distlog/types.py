@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import base64
 import datetime
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, suppress
 from dataclasses import KW_ONLY, dataclass, field
 from typing import Any, Literal, Union
 
 from . import denials
 from .codes import StatusCode
-from .jobs import Delay
+from .guards import Guards, terms_of
+from .jobs import ID_HEADER, Delay, GivenId, checked_id
 from .messages import DecodeError, message
 from .times import check_nanoseconds, with_zone
 
@@ -32,6 +33,7 @@ Stop = Union[int, datetime.datetime, Literal["end"], None]
 OnLost = Union[Literal["fail", "skip"], Callable[[int], object]]
 """What a read does if the next records are already deleted. A function gets their number, and the read skips them."""
 
+_TAG_HEADER: str = "distlog-tag"
 _Record = message("log.v1.Record")
 _QUORUM_SYNCED = _Record.DESCRIPTOR.file.enum_types_by_name["Durability"].values_by_name["DURABILITY_QUORUM_SYNCED"].number
 _StatusDetails = message("google.rpc.Status")
@@ -47,13 +49,15 @@ NULL: bytes = _Null()
 """The value of a header that is null for Kafka's clients. It equals b"", so test for it with `is`."""
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, init=False)
 class Record:
     """A record of a log. `offset` is set by the server, `log` by a read.
 
     `timestamp` is in nanoseconds since 1970, like `time.time_ns()`. In a write, 0 leaves it to the server.
     Kafka's clients take an empty key for null unless `has_empty_key`, and an empty value only with `has_null_value`.
     In a write, a value of None is null, too: `Record(None, key)` is a tombstone.
+    `tags` and `id` become headers. A history finds a record by its key, and by each of up to eight tags. An indexed log stores
+    an `id` only once, and a queue drops a repeated one; any other log refuses it with NOT_A_QUEUE.
     """
 
     value: bytes
@@ -64,6 +68,23 @@ class Record:
     log: str = field(default="", compare=False)
     has_empty_key: bool = field(default=False, repr=False)
     has_null_value: bool = field(default=False, repr=False)
+
+    def __init__(self, value: bytes, key: bytes = b"", headers: Sequence[tuple[str, bytes]] = (), timestamp: int = 0,
+                 offset: int = -1, log: str = "", has_empty_key: bool = False, has_null_value: bool = False, *,
+                 tags: Iterable[str | bytes] = (), id: str | None = None) -> None:
+        if tags or id is not None:
+            headers = [header for header in _pairs(headers) if id is None or header[0].lower() != ID_HEADER]
+            headers += [(_TAG_HEADER, tag) for tag in terms_of("tags", tags)]
+            if id is not None:
+                headers.append((ID_HEADER, GivenId(checked_id(id).encode())))
+        self.value = value
+        self.key = key
+        self.headers = headers
+        self.timestamp = timestamp
+        self.offset = offset
+        self.log = log
+        self.has_empty_key = has_empty_key
+        self.has_null_value = has_null_value
 
     def __repr__(self) -> str:
         null: str = ", has_null_value=True" if self.has_null_value else ""
@@ -83,6 +104,19 @@ class Record:
         return self.value is NULL or self.value is None or self.has_null_value and not self.value
 
     @property
+    def tags(self) -> list[str]:
+        return self._texts(_TAG_HEADER)
+
+    @property
+    def id(self) -> str:
+        """The id with which the record or job was written; empty without one."""
+        return next(iter(self._texts(ID_HEADER)), "")
+
+    def _texts(self, header: str) -> list[str]:
+        return [bytes_of(value).decode(errors="backslashreplace") for name, value in _pairs(self.headers)
+                if value and name.lower() == header]
+
+    @property
     def partition(self) -> int:
         """The number of the partition that the record was read from."""
         return int(self.log.partition("@")[2] or 0)
@@ -97,13 +131,14 @@ class Record:
 class Append:
     """The records for one of the logs of `produce_all`, and the offset that the first one must get.
 
-    `id`, `delay` and `at` are for a queue, as in `produce`.
+    `guard`, `id`, `delay` and `at` are as in `produce`.
     """
 
     log: str
     records: Sequence[Record | str | bytes]
     expected_offset: int | None = None
     _: KW_ONLY
+    guard: Guards = None
     id: str | None = None
     delay: Delay | None = None
     at: datetime.datetime | None = None
@@ -123,11 +158,13 @@ class Acknowledgement(int):
     """The offset of the first record of a write, with what else the server has confirmed."""
 
     offsets: range
-    places: list[PartitionOffset]  # with a partitioner: one for each record, and `offsets` is empty
+    # With a partitioner, or if `ids_exist` in records that are not adjacent: one for each record, and `offsets` is empty.
+    places: list[PartitionOffset]
     timestamp: int  # of the first record, in nanoseconds since 1970; 0 for a duplicate
     term: int  # of the leader
     is_quorum_synced: bool  # a majority of the voters had the records on disk
     is_duplicate: bool  # an earlier attempt had written the records, and they were not written again
+    ids_exist: bool  # it is a duplicate because an indexed log has its ids, with the same keys and values
 
 
 @dataclass(frozen=True)
@@ -205,6 +242,32 @@ class QueueFull(DistlogError):
     """The queue has as many unfinished jobs as it takes, so nothing was written. It has room again once workers catch up."""
 
 
+class Conflict(DistlogError):
+    """A record has a key or tag of the guard, or uses an id of the write in another way. Nothing was written."""
+
+    @property
+    def term(self) -> str:
+        """What the record shares with the write: "key", "tag" or "id"."""
+        return self.metadata["term"]
+
+    @property
+    def offset(self) -> int | None:
+        """The offset of that record in the log `metadata["log"]`; None if the write itself has one id twice."""
+        return int(self.metadata["offset"]) if "offset" in self.metadata else None
+
+
+class GuardStale(DistlogError):
+    """The guard cannot be checked, since the log was restored or created again, or has lost records. Read the history again."""
+
+
+class NotIndexed(DistlogError):
+    """A guard needs a log with an index: `update_log(name, index=True)`."""
+
+
+_KINDS: dict[str, type[DistlogError]] = {
+    "QUEUE_FULL": QueueFull, "CONFLICT": Conflict, "GUARD_STALE": GuardStale, "NOT_INDEXED": NotIndexed}
+
+
 def error_of(code: StatusCode, text: str, details: bytes, server: str) -> DistlogError:
     """The error of a status. `details`: its google.rpc.Status in Base64, with or without padding."""
     reason, metadata = "", {}
@@ -215,7 +278,7 @@ def error_of(code: StatusCode, text: str, details: bytes, server: str) -> Distlo
                 reason, metadata = info.reason, info.metadata
     if reason == "ACL_DENIED":
         text += denials.advice(metadata)
-    return (QueueFull if reason == "QUEUE_FULL" else DistlogError)(code, reason, text if reason else f"{server}: {text}", metadata)
+    return _KINDS.get(reason, DistlogError)(code, reason, text if reason else f"{server}: {text}", metadata)
 
 
 def _error(kind: type[DistlogError], *args: object) -> DistlogError:
@@ -223,15 +286,15 @@ def _error(kind: type[DistlogError], *args: object) -> DistlogError:
 
 
 def acknowledgement_of(response: Any) -> Acknowledgement:
-    is_unknown: bool = response.duplicate and response.partitions > 0 and not response.record_offsets
+    is_unknown: bool = response.duplicate and (response.partitions > 0 or response.ids_exist) and not response.record_offsets
     result = Acknowledgement(-1 if is_unknown else response.offset)
     result.offsets, result.timestamp = range(response.offset, response.last_offset + 1), response.timestamp_unix_nano
-    result.term, result.is_duplicate = response.term, response.duplicate
+    result.term, result.is_duplicate, result.ids_exist = response.term, response.duplicate, response.ids_exist
     result.is_quorum_synced = response.durability == _QUORUM_SYNCED
     result.places = []
-    if response.record_offsets:
-        result.places += map(PartitionOffset, response.record_offsets)
-        for place, partition in zip(result.places, response.record_partitions, strict=True):
+    if (offsets := response.record_offsets) and (response.record_partitions or offsets != list(result.offsets[:len(offsets) + 1])):
+        result.places += map(PartitionOffset, offsets)
+        for place, partition in zip(result.places, response.record_partitions or [0] * len(offsets), strict=True):
             place.partition = partition
     if result.places or is_unknown:
         result.offsets = range(0)
@@ -258,12 +321,15 @@ def message_of(record: Record | str | bytes) -> Any:
         raise TypeError(f"a record is a distlog.Record, str or bytes, not {type(record).__name__}")
     if record.timestamp and record.offset < 0:  # the copy of a stored record keeps any time
         check_nanoseconds(record.timestamp)
-    headers = record.headers.items() if isinstance(record.headers, Mapping) else record.headers
     return _Record(value=bytes_of(record.value), key=bytes_of(record.key), timestamp_unix_nano=record.timestamp,
                    headers=[{"name": name, "value": bytes_of(value), "has_null_value": value is NULL or value is None}
-                            for name, value in headers],
+                            for name, value in _pairs(record.headers)],
                    has_empty_key=record.has_empty_key,
                    has_null_value=record.has_null_value or record.value is NULL or record.value is None)
+
+
+def _pairs(headers: Sequence[tuple[str, bytes]]) -> Iterable[tuple[str, bytes]]:
+    return headers.items() if isinstance(headers, Mapping) else headers
 
 
 def framed_size(message: Any) -> int:

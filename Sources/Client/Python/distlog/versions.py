@@ -22,6 +22,12 @@ PROBE: str = "/log.v1.Queues/ListSchedules"
 # The values are what users call the fields. The batches of a ProduceStream are not checked.
 NEW_FIELDS: dict[str, str] = {
     "log.v1.LogConfig.index": "indexes",
+    "log.v1.ConsumeRequest.keys": "reads by keys",
+    "log.v1.ConsumeRequest.tags": "reads by tags",
+    "log.v1.ConsumeRequest.backward": "backward reads",
+    "log.v1.ConsumeRequest.limit": "reads with a limit",
+    "log.v1.ConsumeRequest.with_guard": "guards",
+    "log.v1.ProduceRequest.guards": "guards",
 }
 
 

@@ -89,7 +89,7 @@ class Work(Record):
         if self._outputs and (log, partitioner) not in self._outputs:
             _check_one_way(log, partitioner, self._outputs)
         messages = [self._encode(record) for record in records]
-        is_job: bool = jobs.add_headers(messages, id, delay, at) and bool(jobs.destination(log, partitioner))
+        is_job: bool = jobs.add_headers(records, messages, id, delay, at) and bool(jobs.destination(log, partitioner))
         count, size = self._count + len(messages), self._bytes + sum(map(framed_size, messages))
         if count > _MAX_RECORDS or size > _MAX_BYTES or len({(log, partitioner), *self._outputs}) > _MAX_LOGS:
             raise ValueError(f"the outputs of one record are limited to {_MAX_RECORDS} records, {_MAX_BYTES} bytes "
@@ -147,7 +147,7 @@ def output_destination(log: str, partitioner: Partitioner | None, queues: Collec
 
 def name_of(record: Record) -> str:
     place: str = f'offset {record.offset} of "{record.log}"'
-    return f'job "{id}" ({place})' if (id := getattr(record, "id", "")) else place
+    return f'job "{id}" ({place})' if hasattr(record, "_taken") and (id := record.id) else place
 
 
 def naming(error: DistlogError, title: str, record: Record) -> DistlogError:

@@ -9,7 +9,7 @@ import traceback
 from collections.abc import Callable
 from typing import Any
 
-from ..jobs import ID_HEADER, add_headers
+from ..jobs import add_headers
 from ..members.work import NeverRetry, RetryAfter, Work, name_of, output_destination, text_of
 from ..messages import message
 from ..runtime import Runtime
@@ -39,7 +39,7 @@ class Job(Work):
     def for_test(record: Record | str | bytes = b"", *, id: str = "", attempt: int = 1, queue: str = "test") -> Job:
         """A job for the test of a handler, without a server. See `outputs` and `error` afterwards."""
         taken: Any = Taken(record=message_of(record), attempt=attempt)
-        add_headers([taken.record], id or None, None, None)
+        add_headers([record], [taken.record], id or None, None, None)
         return Job(taken, queue, message_of)
 
     @property
@@ -56,11 +56,6 @@ class Job(Work):
     def is_cancelled(self) -> bool:
         """Whether the handler may as well return: the job is cancelled, or its lease, processing limit or worker has ended."""
         return self._is_lost or self._is_abandoned
-
-    @property
-    def id(self) -> str:
-        """The id with which the job was added; empty without one."""
-        return next((value.decode(errors="backslashreplace") for name, value in self.headers if name.lower() == ID_HEADER), "")
 
     def _again(self) -> Job:
         """The same attempt, without outputs."""

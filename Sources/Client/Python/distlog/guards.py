@@ -1,0 +1,61 @@
+"""Guards, which make a write depend on the records of some keys and tags."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import KW_ONLY, dataclass, field
+from typing import Any
+
+from .messages import message
+
+_Guard: Any = message("log.v1.Guard")
+
+
+@dataclass(frozen=True)
+class Guard:
+    """A write with it is stored only if the log has no record with one of these keys or tags at or after `offset`.
+
+    Without keys and tags, it concerns the keys of the written records, so `Guard(0)` means that those are new.
+    """
+
+    offset: int
+    _: KW_ONLY
+    keys: Sequence[str | bytes] = ()
+    tags: Sequence[str | bytes] = ()
+    origin: bytes = field(default=b"", repr=False)
+    """In a history's guard: which log was read. By that, the servers notice a restore, or a new log of the same name."""
+
+
+Guards = Guard | list[Guard] | tuple[Guard, ...] | None
+"""One guard, or several that must all hold."""
+
+
+def terms_of(name: str, terms: Iterable[str | bytes]) -> list[bytes]:
+    """The keys or tags of the argument `name`."""
+    if isinstance(terms, (str, bytes)):
+        raise TypeError(f"`{name}` is a list, not one {type(terms).__name__}")
+    found: list[bytes] = [term.encode() if isinstance(term, str) else term for term in terms]
+    if b"" in found:
+        raise ValueError(f"one of the `{name}` is empty")
+    return found
+
+
+def guard_of(message: Any) -> Guard:
+    rest: Any = _Guard()
+    rest.CopyFrom(message)
+    for name in "offset", "keys", "tags":
+        rest.ClearField(name)
+    return Guard(message.offset, keys=tuple(message.keys), tags=tuple(message.tags), origin=rest.SerializeToString())
+
+
+def messages_of(guards: Guards) -> list[Any]:
+    if guards is None:
+        return []
+    messages: list[Any] = []
+    # Not a subclass of list: an empty `History` must not pass for "no guards".
+    for guard in guards if isinstance(guards, (list, tuple)) and type(guards) in (list, tuple) else [guards]:
+        if not isinstance(guard, Guard):
+            raise TypeError(f"a guard is a distlog.Guard, such as `history.guard`, not {type(guard).__name__}")
+        messages.append(_Guard(offset=guard.offset, keys=terms_of("keys", guard.keys), tags=terms_of("tags", guard.tags)))
+        messages[-1].MergeFromString(guard.origin)
+    return messages

@@ -1,0 +1,76 @@
+"""Reads the records of some keys and tags."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from .cluster import Cluster
+from .guards import Guard, guard_of, terms_of
+from .messages import message
+from .reading import start_fields
+from .types import Record, Start, Tail, record_of
+
+_ConsumeRequest: Any = message("log.v1.ConsumeRequest")
+_PAGE_RECORDS: int = 1000
+_WAIT_MS: int = 500  # for an open transaction; then the call is repeated
+
+
+class History(list[Record]):
+    """The records of some keys and tags. A write with its `guard` is stored only if these have no later record."""
+
+    guard: Guard
+
+
+class HistoryCalls:
+    """The client's reads by key and tag."""
+
+    _cluster: Cluster
+
+    async def history(self, log: str | None = None, *, key: str | bytes | None = None, keys: Sequence[str | bytes] = (),
+                      tag: str | bytes | None = None, tags: Sequence[str | bytes] = (), start: Start = "earliest",
+                      stop: int | None = None, backward: bool = False, limit: int | None = None) -> History:
+        """The records that have one of these keys or tags, with all that were acknowledged before the call.
+
+        They lie between `start` and the offset `stop`. With `backward`, the newest comes first. `limit`: at most so many.
+        The guard's offset is where the read has ended, or where a backward read has begun. To follow the history from there,
+        pass it to `consume`, with the same `keys` and `tags`. A log without an index is scanned.
+        """
+        if limit is not None and limit < 1:
+            raise ValueError("`limit` must be 1 or more")
+        if isinstance(start, Tail):
+            raise ValueError("for the last records of a history, pass `backward=True` and `limit`")
+        name: str = self._cluster.log(log)
+        request: Any = _ConsumeRequest(
+            log=name, keys=_terms("keys", key, keys), tags=_terms("tags", tag, tags), backward=backward, limit=limit,
+            stop="STOP_END" if stop is None else "STOP_OFFSET", stop_offset=stop, with_guard=True, max_records=_PAGE_RECORDS,
+            wait_ms=_WAIT_MS, **start_fields(start))
+        if not (request.keys or request.tags):
+            raise ValueError("a history needs a key or a tag")
+        history: History = History()
+        guard: Any = None
+        while True:
+            response: Any = await self._cluster.call("/log.v1.Log/Consume", request)
+            history += [record_of(record, name) for record in response.records]
+            if guard is None or not backward:
+                guard = response.guard
+            if response.complete or len(history) == limit:
+                history.guard = guard_of(guard)
+                return history
+            request.limit = limit - len(history) if limit else 0
+            _continue(request, response)
+
+
+def _terms(name: str, one: str | bytes | None, more: Sequence[str | bytes]) -> list[bytes]:
+    return terms_of(name, more) + terms_of(name, () if one is None else [one])
+
+
+def _continue(request: Any, response: Any) -> None:
+    """Makes a request ask for the next page of the same log. The end stays that of the first page."""
+    request.log_id = response.log_id
+    if request.backward:
+        request.stop, request.stop_offset = "STOP_OFFSET", response.next_offset
+        return
+    request.ClearField("start")
+    request.offset, request.history = response.next_offset, response.history
+    request.stop, request.stop_offset = "STOP_OFFSET", request.stop_offset or response.end_offset
