@@ -87,7 +87,7 @@ def python(folder: pathlib.Path) -> Iterator[str]:
             continue
         assigned = re.findall(r"self\.([a-z]\w*)(?=: |(?:, self\.\w+)* = )", inspect.getsource(kind))
         attributes = {*getattr(kind, "__annotations__", ()), *assigned}
-        attributes |= {name for name, member in vars(kind).items() if isinstance(member, property)}
+        attributes |= {name for name, member in inspect.getmembers(kind) if isinstance(member, property)}
         yield f"python {owner}: {' '.join(sorted(attributes))}".removesuffix(": ")
         for name, function in inspect.getmembers(kind, lambda member: inspect.isfunction(member) or inspect.ismethod(member)):
             if name == "__init__" and owner in ("Member", "aio.Member", "Work", "Job"):  # only the library creates these
