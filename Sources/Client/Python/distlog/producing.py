@@ -173,10 +173,10 @@ class Producer:
     def _message(self, record: Record | str | bytes, id: str | None, delay: Delay | None, at: datetime.datetime | None) -> Any:
         """For any thread. From the first record with one of these arguments on, requests say that the log must act on them."""
         message: Any = self._client._message(record)
+        if id is not None or isinstance(record, Record) and record.headers and jobs.has_id(message):
+            self._has_ids = True  # before `_to` changes, which another thread may be reading
         if jobs.add_headers([record], [message], id, delay, at) and not self._to["log"].endswith(jobs.SUFFIX):
             self._to = {"log": jobs.destination(self._to["log"].removesuffix(jobs.SUFFIX), self._to.get("partitioner"))}
-        if id is not None or isinstance(record, Record) and record.headers and jobs.has_id(message):
-            self._has_ids = True
         return message
 
     def _report(self) -> None:
