@@ -151,8 +151,7 @@ package final class Appender: @unchecked Sendable {
 
   /// The ids of jobs are their queue's business.
   private func needsVerdict(_ request: ProduceRequestView, to log: String?) -> Bool {
-    request.hasGuards
-      || request.mayNeedVerdict && !LogName.needsQueue(request.log) && mayBeIndexed(log)
+    request.hasGuards || request.mayNeedVerdict && mayBeIndexed(log)
   }
 
   /// This server may not know yet that the index is on.
@@ -237,7 +236,7 @@ package final class Appender: @unchecked Sendable {
     guard records.count > 0 else { throw .invalid("records", "the request has no record") }
     if !core.runner.isMember, let refusal = core.memberRefusal { throw refusal }
     var check: WriteCheck?
-    if !records.guards.isEmpty || records.hasID && !records.needsQueue && mayBeIndexed(log) {
+    if !records.guards.isEmpty || records.hasID && mayBeIndexed(log) {
       check = try records.withViews { views in
         Result { () throws(OperationError) in try WriteCheck(records.guards, for: views) }
       }.get()

@@ -268,7 +268,11 @@ extension ErrorReport {
           reason: .logNotFound,
           "no queue \"\(log)\": check the name with `queue list`, or create it with `queue create`",
           metadata: [("log", log), ("queue", log)])
-      case .notAQueue: report(.notAQueue, "\"\(log)\" is not a queue")
+      case .notAQueue:
+        report(
+          .notAQueue,
+          "\"\(log)\" is not a queue: only a queue delays a record, and an id needs a queue or, in a single call, an index (`distlog-client log set \(log) --index on`)"
+        )
       case .lacks(let feature):
         report(.isAQueue, "\"\(log)\" is a queue, and a queue has no \(feature)")
       case .tooManyQueues:

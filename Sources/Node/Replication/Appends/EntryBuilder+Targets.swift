@@ -45,13 +45,22 @@ extension EntryBuilder {
     return Target(log: logs.lastID + 1, refusal: refusal, isMissing: true)
   }
 
-  /// The same for a request that may need a queue.
+  /// The same for a request that may need a queue. If it needs that only for ids, an index that checks them will do.
   mutating func target(of request: AppendBatch.AtomicRequest, for subject: String) -> Target {
     var found: Target = target(request.log, for: subject)
     guard request.condition?.needsQueue == true, found.maxJobs == 0 else { return found }
+    if found.isIndexed, request.check != nil, !Self.hasDelays(request.records) { return found }
     let name: String = request.log ?? GroupSource.defaultLog
     found.refusal = .queue(name, found.isMissing ? .missing : .notAQueue)
     return found
+  }
+
+  private static func hasDelays(_ records: BatchRecords) -> Bool {
+    var rest: BatchRecords = records
+    while let record = rest.next() {
+      if case let job = JobHeaders(record.headers), job.delay ?? job.at != nil { return true }
+    }
+    return false
   }
 
   @inline(__always)
