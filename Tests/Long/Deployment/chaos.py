@@ -7,7 +7,7 @@ Each server has a network namespace, a file system (tmpfs) and a wall clock of i
 begin and end independently, so they overlap. Then everything is healed, and the cluster must recover without an operator.
 
 The default log keeps everything, and "busy" keeps three minutes, so segments are packed. A consumer follows "busy" all the time.
-Uploads begin at feature level 7, and the loads of chaos_loads.py and chaos_jobs.py after the upgrade. Every tenth round and at
+Uploads begin at feature level 7, and the loads of the files chaos_*.py after the upgrade. Every tenth round and at
 the end, a restore from the bucket is compared with what clients were told. --local-bytes is bucket.localBytes.
 With --old, restarted servers change between that version and this one during the first quarter of the run; then the
 feature level is raised, if this one has a higher. Versions before 0.13 can miss a SIGTERM, which fails the run.
@@ -34,8 +34,9 @@ import time
 
 import grpc
 
+from chaos_accounts import Accounts
 from chaos_jobs import Jobs
-from chaos_loads import Invoices, Logins, Transfers, Updates
+from chaos_loads import Invoices, Logins, Names, Transfers, Updates
 from chaos_machine import DISK, MIB, Machine
 from harness import checks, clusters, servers
 from harness.bucket import buckets
@@ -223,29 +224,12 @@ def cursor(cluster):
     return Client(cluster.leader()).cursors.GetCursor(log_pb2.GetCursorRequest(log="busy", name="chaos"), timeout=30).next_offset
 
 
-class Names(History):
-    """A history of values without their padding, which would take gigabytes. It also has the time of each request."""
-
-    def __init__(self):
-        super().__init__()
-        self.sent_at = {}  # by the offset of the first record
-        self._times = {}
-
-    def sent(self, values):
-        self._times[values[0]] = time.monotonic()
-        super().sent([value.rstrip(b"x") for value in values])
-
-    def acked(self, values, first):
-        self.sent_at[first] = self._times.pop(values[0])
-        super().acked([value.rstrip(b"x") for value in values], first)
-
-
 class Run:
     def __init__(self, cluster, machines, bucket, options):
         self.cluster, self.machines, self.bucket, self.options = cluster, machines, bucket, options
         self.nemesis = Nemesis(cluster, machines, bucket, options)
         self.stack, self.logins, self.updates, self.transfers, self.invoices = contextlib.ExitStack(), None, None, None, None
-        self.jobs = None
+        self.jobs = self.accounts = None
         for machine in machines:
             self.nemesis.begin(machine, self.nemesis.versions[-1 if machine is not machines[0] else 0])
         Client(cluster.leader(60)).create("busy", retention_ms=1000 * AGE)
@@ -272,6 +256,8 @@ class Run:
         self.cluster.await_brokers()
         self.logins, self.updates, self.transfers = Logins(self.cluster), Updates(self.cluster), Transfers(self.cluster, self.stack)
         self.invoices, self.jobs = Invoices(self.cluster, self.stack), Jobs(self.cluster, self.stack)
+        self.accounts = Accounts(self.cluster, self.stack)
+        self.threads += [self._repeat(self.accounts.transfer, 0.5)]
         self.threads += [self._repeat(self.updates.write, 0.2), self._repeat(self.transfers.order, 2), self._repeat(self.invoices.order, 0.5),
                          self._repeat(self.logins.attempt, 0.5), self._repeat(self.jobs.add, 0.5), self._repeat(self.jobs.disturb, 4)]
 
@@ -303,6 +289,7 @@ class Run:
         exampleworkers.audit(node, self.invoices.orders)
         self.logins.compare(node)
         self.jobs.compare(node)
+        self.accounts.compare(node)
 
     def _repeat(self, function, pause):
         def run():
@@ -404,6 +391,7 @@ def nothing_is_lost_repeated_or_reordered(run):
     true(run.cluster.verify()["same"], "all servers have the same records")
     for node in run.cluster.nodes:
         run.compare(node)
+    run.accounts.await_projection(run.cluster.leader(60))
     removed = Client(run.cluster.leader()).describe("latest").removed_records
     true(removed, "nothing was compacted")
     print(f"  {run.updates.acknowledged} updates, {removed} of them compacted; {len(run.transfers.bank.expected) // 2} transfers; "

@@ -1,4 +1,7 @@
-"""The loads of chaos.py that begin after the upgrade: logins, a compacted log, the bank, and HTTP workers."""
+"""The loads of chaos.py that begin after the upgrade: logins, a compacted log, the bank, and HTTP workers.
+
+Also the history of the log "busy".
+"""
 
 import concurrent.futures
 import contextlib
@@ -6,6 +9,7 @@ import itertools
 import random
 import signal
 import subprocess
+import time
 
 import confluent_kafka as confluent
 import grpc
@@ -13,6 +17,7 @@ from confluent_kafka.admin import AdminClient
 
 from harness import clusters
 from harness.checks import HANG, equal, true, within
+from harness.clients.history import History
 from harness.clients.logclient import Client
 from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
 from harness.kafka import kafkas
@@ -31,6 +36,23 @@ def update(offset):
     chance = random.Random(offset)
     key = b"%d" % chance.randrange(chance.choice([20, 20, 20, 500]))
     return key, None if chance.random() < 0.1 else chance.randbytes(500)
+
+
+class Names(History):
+    """A history of values without their padding, which would take gigabytes. It also has the time of each request."""
+
+    def __init__(self):
+        super().__init__()
+        self.sent_at = {}  # by the offset of the first record
+        self._times = {}
+
+    def sent(self, values):
+        self._times[values[0]] = time.monotonic()
+        super().sent([value.rstrip(b"x") for value in values])
+
+    def acked(self, values, first):
+        self.sent_at[first] = self._times.pop(values[0])
+        super().acked([value.rstrip(b"x") for value in values], first)
 
 
 class Logins:
