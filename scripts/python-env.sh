@@ -15,6 +15,8 @@ packages="$packages django==5.2.20 gunicorn==27.0.1 gevent==26.9.0 uvicorn==0.59
 packages="$packages uvloop==0.24.0 truststore==0.10.5"
 # Celery, which runs on the Python client, and a second implementation of cron's rules.
 packages="$packages celery==5.7.0 kombu==5.7.0 cronsim==2.9"
+# A framework for event sourcing, whose own tests judge histories and guards. They import a cipher.
+packages="$packages eventsourcing==9.5.6 pycryptodome==4.8.1"
 venv=.tools/venv
 
 # An editable installation of the harness and the client. Its paths are relative, so a copy of the tree uses its own.
