@@ -11,20 +11,24 @@ extension ConsumeRequest: ReadMessage {
   {
     let isStream = call.shape == .serverStreaming
     var limits = messageLimits(loop.core.limits, isStream: isStream)
+    // A client that knows only `key_filter` would take an empty message for offset 0.
+    let hasTerms: Bool = !keys.isEmpty || !tags.isEmpty
     guard logs.isEmpty, !wholeTopic else {
       let request = try severalLogs(isStream: isStream)
       if let refusal = call.refusal(on: request.selection.names.sorted()) {
         throw OperationError(refusal)
       }
       let source = try OrderSource(request, limits, context)
-      return ReadCall(source, OrderReply(self), idleMs: heartbeatMs, loop, call)
+      return ReadCall(
+        source, OrderReply(self), idleMs: heartbeatMs, takesEmptyHeartbeats: hasTerms, loop, call)
     }
     if let refusal = call.refusal(on: [LogName.meant(by: log)]) { throw OperationError(refusal) }
     // The reply makes a message of each record.
     if isStream, limits.records == 1 { limits.records = loop.core.limits.batchRecords }
     return ReadCall(
       LogSource(try oneLog(isStream: isStream), limits, context),
-      ConsumeReply(self, isStream: isStream), idleMs: isStream ? heartbeatMs : waitMs, loop, call)
+      ConsumeReply(self, isStream: isStream), idleMs: isStream ? heartbeatMs : waitMs,
+      takesEmptyHeartbeats: hasTerms, loop, call)
   }
 
   private func messageLimits(_ limits: ServiceLimits, isStream: Bool) -> BatchLimits {

@@ -55,6 +55,7 @@ final class ReadCall<Reply: ReadReply>: RunningRead {
   private let isStream: Bool
   private let idleMs: UInt32
   private let messageBytes: Int
+  private let takesEmptyHeartbeats: Bool
   private var heartbeat: HeartbeatTimer?
   private var backpressure = Backpressure()
   /// `withHeartbeat` once anything was sent.
@@ -68,8 +69,12 @@ final class ReadCall<Reply: ReadReply>: RunningRead {
 
   /// - Parameter idleMs: after this time without a record, a stream sends a heartbeat and a unary call ends. With 0, a stream
   ///   has no heartbeats and a unary call does not wait.
-  init(_ source: Reply.Source, _ reply: Reply, idleMs: UInt32, _ loop: GRPCLoop, _ call: ServerCall)
-  {
+  /// - Parameter takesEmptyHeartbeats: whether the client skips empty messages, which it gets while there is no position yet.
+  init(
+    _ source: Reply.Source, _ reply: Reply, idleMs: UInt32, takesEmptyHeartbeats: Bool = false,
+    _ loop: GRPCLoop, _ call: ServerCall
+  ) {
+    self.takesEmptyHeartbeats = takesEmptyHeartbeats
     session = ReadSession(source)
     (self.reply, self.loop, self.call, self.idleMs) = (reply, loop, call, idleMs)
     isStream = call.shape == .serverStreaming
@@ -98,7 +103,9 @@ final class ReadCall<Reply: ReadReply>: RunningRead {
     firstPosition = reply.firstPosition
     heartbeat = HeartbeatTimer(every: idleMs, on: call, loop.timers) { [weak self] in
       // Also during a long scan. Otherwise the client would assume that the stream hangs.
-      if let self, session.hasBegun, call.bufferedBytes == 0 { sendPosition() }
+      guard let self, call.bufferedBytes == 0 else { return }
+      if session.hasBegun { return sendPosition() }
+      if takesEmptyHeartbeats, session.isSeeking { call.send(capacity: 0) { _ in 0 } }
     }
   }
 

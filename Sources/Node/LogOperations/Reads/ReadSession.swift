@@ -49,6 +49,8 @@ package final class ReadSession<Source: ReadSource>: TailWaiter, OpenCall {
 
   package var isReady: Bool { phase == .ready }
   package var isWaiting: Bool { phase == .waiting }
+  /// Whether another thread is searching for the start.
+  package var isSeeking: Bool { !hasBegun && job != nil }
   package var awaitsBucket: Bool { job?.needsBucket ?? false }
   /// Whether the session waits on a server that gets no new records.
   package var isStalled: Bool { isWaiting && loop.core.runner.status.isStalled }
