@@ -8,7 +8,7 @@ package struct HTTPRequest {
   package var method: String
   /// The path without the query, such as `/readyz`, percent-decoded.
   package var path: String
-  /// The parameters of the query, in order; percent-decoded, except for `binaryParameter`.
+  /// The parameters of the query, in order; percent-decoded, except for `binaryParameters`.
   package var query: [(name: String, value: String)]
   /// Headers with lower-case names, in order.
   package var headers: [(name: String, value: String)]

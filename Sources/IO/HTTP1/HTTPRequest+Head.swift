@@ -34,7 +34,7 @@ extension HTTPRequest {
     for item in uri.percentEncodedQueryItems ?? [] {
       let sent: String = item.value ?? ""
       guard let name = item.name.removingPercentEncoding, name.isASCII,
-        let value = name == Self.binaryParameter ? sent : sent.removingPercentEncoding,
+        let value = Self.binaryParameters.contains(name) ? sent : sent.removingPercentEncoding,
         value.isASCII
       else { return nil }
       query.append((name, value))
@@ -42,8 +42,8 @@ extension HTTPRequest {
     return (uri.path.isEmpty ? "/" : uri.path, query)
   }
 
-  /// The parameter that can have any bytes. Its value stays percent-encoded.
-  package static let binaryParameter: String = "key"
+  /// The parameters that can have any bytes. Their values stay percent-encoded.
+  package static let binaryParameters: [String] = ["key", "tag"]
 
   /// Nil if an escape is malformed.
   package static func bytes(percentEncoded text: String) -> [UInt8]? {

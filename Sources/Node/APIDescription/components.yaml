@@ -88,7 +88,8 @@ schemas:
       time: &anyTime {type: [string, "null"], description: RFC 3339; by default the time of the append.}
       hasEmptyKey: &optionalFlag {type: [boolean, "null"]}
       hasNullValue: *optionalFlag
-      id: {type: [string, number, "null"], description: Only for a queue. It drops a job whose id it knows.}
+      tags: &tags {type: [array, "null"], items: *key, description: "Each becomes a header distlog-tag, by which reads and guards find the record."}
+      id: {type: [string, number, "null"], description: Only for a queue or an indexed log. It drops a write whose ids it knows.}
       delay: &delay {type: [number, string, "null"], description: "Only for a queue. Seconds until the job is due, or a text such as 10m."}
       at: &at {type: [string, integer, "null"], description: "Only for a queue. When the job is due; RFC 3339, or seconds since 1970."}
       offset: &ignored {description: "Only in a record that was read; says where it is from."}
@@ -98,10 +99,11 @@ schemas:
     examples: [{key: customer-4, value: {item: tea}}]
   Appended:
     type: object
-    description: Has records with a partitioner, and else the two offsets.
+    description: Has records with a partitioner, and else the two offsets. A duplicate has both.
     properties:
       offset: *count
       nextOffset: *count
+      duplicate: {type: boolean, description: "The ids exist, so nothing was stored. The request has not used its Producer-Seq."}
       records: {type: array, items: {type: object, required: [partition, offset], properties: {partition: *count, offset: *count}}}
   SingleRecord:
     type: object
@@ -157,7 +159,7 @@ schemas:
     additionalProperties: false
     properties:
       {log: *text, value: {description: "As in NewRecord, but in a JSON log a string keeps its quotes."}, encoding: *anyEncoding,
-       key: *key, headers: *headers, time: *anyTime, hasEmptyKey: *optionalFlag, hasNullValue: *optionalFlag,
+       key: *key, headers: *headers, tags: *tags, time: *anyTime, hasEmptyKey: *optionalFlag, hasNullValue: *optionalFlag,
        partitioner: {<<: *optionalText, description: "Write by key: murmur2 or crc32."},
        id: {description: "As in NewRecord, unless the output is a record that was delivered."}, delay: *delay, at: *at,
        jobId: *ignored, attempt: *ignored, offset: *ignored, slot: *ignored, epoch: *ignored}
@@ -205,7 +207,7 @@ schemas:
     properties:
       {name: *text, partitionCount: *count, contentType: *text, startOffset: *count, endOffset: *count, stableOffset: *count,
        records: *count, bytes: *count, closed: *flag, lastTimestamp: *optionalTime, compact: *flag, compactAfterMs: *count,
-       tombstoneRetentionMs: *count, queue: *flag,
+       tombstoneRetentionMs: *count, index: *flag, queue: *flag,
        openTransaction: {type: object, properties: {id: *text, started: *optionalTime, openMs: *count, timeoutMs: *count}},
        cursors: {type: array, items: {type: object, properties: {name: *text, nextOffset: *count, lag: *count, lost: *count}}}}
   ConsumerPage:

@@ -60,7 +60,7 @@ paths:
       parameters:
         - {name: offset, in: query, description: "`-1` for the oldest record, `now`, or a Stream-Next-Offset.", schema: *text}
         - {name: time, in: query, description: Start at this time (RFC 3339)., schema: *text}
-        - {name: tail, in: query, description: Start at the last so many records., schema: *count}
+        - {name: tail, in: query, description: Start at the last so many records that match., schema: *count}
         - {name: live, in: query, schema: {type: string, enum: [long-poll, sse]}}
         - {name: cursor, in: query, description: "The last Stream-Cursor or, with `partitions`, a cursor's name.", schema: *text}
         - &timeout {name: timeout, in: query, description: In seconds., schema: {type: integer, minimum: 1, maximum: 300, default: 20}}
@@ -68,7 +68,9 @@ paths:
         - {name: view, in: query, description: "Adds offset, time, key and headers.", schema: {type: string, enum: [records, ndjson]}}
         - {name: encoding, in: query, description: "With `view`: json, text or base64.", schema: *text}
         - &partitions {name: partitions, in: query, description: Means the whole topic., schema: {type: string, enum: [all]}}
-        - {name: key, in: query, description: Only records with this key., schema: *text}
+        - {name: key, in: query, description: Only records with one of these keys or tags. Repeat it for several., schema: &texts {type: array, items: *text}}
+        - {name: tag, in: query, description: Like `key`., schema: *texts}
+        - {name: backward, in: query, description: "Newest first, from the end or before `offset`.", schema: {type: boolean}}
         - {name: onLost, in: query, description: "With `partitions`: fail or skip at deleted records.", schema: *text}
         - {name: If-None-Match, in: header, schema: *text}
         - {name: Last-Event-ID, in: header, schema: *text}
@@ -82,6 +84,7 @@ paths:
             Stream-Cursor: {schema: *text}
             Stream-SSE-Data-Encoding: {schema: *text}
             ETag: {schema: *text}
+            Distlog-Guard: {description: "With `key` or `tag` in one log: the guard of what was read. Keep the last page's; backward, the first's.", schema: *text}
             Distlog-Open-Transaction: {schema: *text}
             Distlog-Lost-Records: {schema: *count}
             Distlog-Partition: {schema: *count}
@@ -107,6 +110,7 @@ paths:
             Distlog-Start-Offset: {required: true, schema: *text}
             Distlog-Partitions: {schema: *count}
             Distlog-Compact: *flag
+            Distlog-Index: *flag
             Stream-TTL: {schema: *count}
             Stream-Expires-At: {schema: *text}
         4XX: {description: The request is refused.}
@@ -125,6 +129,8 @@ paths:
       parameters:
         - *log
         - {name: expectedOffset, in: query, description: Append only if the log ends here., schema: *count}
+        - {name: unchangedSince, in: query, description: Append only if no written key has a record at or after this offset; 0 for new keys., schema: *count}
+        - {name: Distlog-Guard, in: header, description: "Append only if the history that returned it is unchanged. Separate several by commas.", schema: *text}
         - {name: partitioner, in: query, description: "Write by key: murmur2 or crc32.", schema: *text}
         - *producerId
         - *producerEpoch
@@ -139,6 +145,8 @@ paths:
           headers: *producer
           content: {application/json: {schema: {$ref: "#/components/schemas/Appended"}}}
         "204": {description: The producer's request was stored before., headers: *producer}
+        "409": {$ref: "#/components/responses/Problem", description: "A guard, an id or another condition is in conflict with the log."}
+        "412": {$ref: "#/components/responses/Problem", description: A guard is stale. Read the history again.}
         <<: *errors
   /v1/keys/{log}:
     get:

@@ -183,6 +183,7 @@ extension JSONObject {
       set("compactAfterMs", max(0, config.compactAfterMs))
       set("tombstoneRetentionMs", max(0, config.tombstoneRetentionMs))
     }
+    if log.config?.index == .on { set("index", true) }
     if log.isQueue { set("queue", true) }
     set("bytes", log.bytes)
     set("closed", log.closed)

@@ -72,7 +72,7 @@ enum CORS {
         "access-control-expose-headers",
         "stream-next-offset, stream-cursor, stream-up-to-date, stream-closed, stream-ttl, stream-expires-at, "
           + "stream-sse-data-encoding, producer-epoch, producer-seq, producer-expected-seq, producer-received-seq, "
-          + "distlog-start-offset, distlog-partition, distlog-partitions, distlog-compact, distlog-lost-records, distlog-open-transaction, etag, location, retry-after, x-request-id"
+          + "distlog-start-offset, distlog-partition, distlog-partitions, distlog-compact, distlog-index, distlog-guard, distlog-lost-records, distlog-open-transaction, etag, location, retry-after, x-request-id"
       ),
     ]
   }
@@ -84,7 +84,7 @@ enum CORS {
       (
         "access-control-allow-headers",
         "authorization, content-type, content-encoding, if-none-match, last-event-id, cache-control, stream-seq, stream-ttl, "
-          + "stream-expires-at, stream-closed, producer-id, producer-epoch, producer-seq, traceparent, tracestate, distlog-partitions, "
+          + "stream-expires-at, stream-closed, producer-id, producer-epoch, producer-seq, traceparent, tracestate, distlog-partitions, distlog-guard, "
           + LogSetting.headers.joined(separator: ", ")
       ),
       ("access-control-max-age", "600"),

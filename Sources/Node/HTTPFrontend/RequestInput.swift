@@ -12,7 +12,7 @@ struct RequestInput {
   private static let producerHeaders: [String] = ["producer-id", "producer-epoch", "producer-seq"]
   private static let streamParameters: [String] = [
     "offset", "time", "tail", "live", "cursor", "timeout", "limit", "view", "encoding",
-    "partitions", "key", "onLost",
+    "partitions", "key", "tag", "backward", "onLost",
   ]
   private static let maxShownBytes: Int = 64
 
@@ -50,7 +50,8 @@ struct RequestInput {
   private func checkQuery(among known: [String]) throws(OperationError) {
     for (name, value) in request.query where !name.isEmpty || !value.isEmpty {
       if known.contains(name) {
-        guard request.parameter(name) != value else { continue }
+        let mayRepeat: Bool = request.streamPath != nil && (name == "key" || name == "tag")
+        guard !mayRepeat, request.parameter(name) != value else { continue }
         throw .badRequest("the query has \(name) more than once")
       }
       let meant: String? = Nearest.misspelt(as: name, among: known)
@@ -85,7 +86,7 @@ struct RequestInput {
   }
 
   private var headers: [String] {
-    if case .records? = route { return Self.producerHeaders }
+    if case .records? = route { return Self.producerHeaders + [GuardText.header] }
     if request.isForMethod { return ["distlog-cluster"] }
     guard request.streamPath != nil else { return [] }
     switch request.method {
@@ -104,7 +105,7 @@ struct RequestInput {
   private func check(header name: String, _ value: String) throws(OperationError) {
     let known: [String] = headers
     if known.contains(name) {
-      guard request.firstValue(name) != value else { return }
+      guard request.firstValue(name) != value, name != GuardText.header else { return }
       throw .badRequest("the request has the header \(name) more than once")
     }
     // Any other value counts as no header (Durable Streams, section 4.1). The route answers forks with 501.
@@ -119,8 +120,9 @@ struct RequestInput {
 
   private func advice(onHeader name: String) -> String {
     if name == "last-event-id" { return "it needs live=sse and view=records" }
+    if name == GuardText.header { return "it needs a POST to /v1/records/<log>" }
     if name.hasPrefix("if-") {
-      return "remove it; ?expectedOffset= on /v1/records makes a write conditional"
+      return "remove it; Distlog-Guard or ?expectedOffset= on /v1/records makes a write conditional"
     }
     guard name == "idempotency-key" || name.hasPrefix("producer-") else { return "remove it" }
     return request.isForMethod

@@ -70,7 +70,7 @@ enum LogRoute {
   /// The names that the query can have.
   var parameters: [String] {
     switch self {
-    case .records: ["expectedOffset", "partitioner"]
+    case .records: ["expectedOffset", "unchangedSince", "partitioner"]
     case .keys: ["key", "encoding", "timeout"]
     case .cursors: ["prefix", "after", "afterLog"]
     case .cursor: ["partitions"]

@@ -6,7 +6,7 @@ import Protobuf
 
 /// The members "id", "delay" and "at" of a record, which stand for the headers of a job.
 extension RecordLines {
-  /// Removes those members. If there are any, the record's log must be a queue.
+  /// Removes those members. If there are any, the record's log must be a queue; for "id" alone, an indexed log will do.
   static func takeJobHeaders(from members: inout JSONMembers)
     throws(OperationError) -> [Header]
   {
@@ -38,6 +38,6 @@ extension RecordLines {
     var record = Record()
     record.headers = headers
     guard let flaw = record.serialized().withUnsafeBytes({ JobHeaders($0).flaw }) else { return }
-    throw .badRequest("the job is invalid: \(flaw)")
+    throw .badRequest("the record is invalid: \(flaw)")
   }
 }

@@ -93,6 +93,11 @@ enum RecordLines {
     if let list = members["headers"]?.unlessNull {
       record.headers = try headers(list, limit: maxHeaders, isBase64)
     }
+    for tag in try members["tags"]?.unlessNull?.elements(limit: maxHeaders) ?? [] {
+      let value: [UInt8] = try tag.unlessNull == nil ? [] : bytes(tag, isBase64)
+      guard !value.isEmpty else { throw tag.wrong("must not be empty") }
+      record.headers.append(header("distlog-tag", value))
+    }
     if let time = members["timestampUnixNano"] { record.timestampUnixNano = try time.number() }
     if let time = (members["time"] ?? members["timestamp"])?.unlessNull {
       guard let nanoseconds = (try? time.string()).flatMap(CalendarTime.parseAnyZone),
@@ -117,7 +122,7 @@ enum RecordLines {
     do {
       return try line.members(
         "value", "key", "headers", "time", "encoding", "offset", "hasEmptyKey", "hasNullValue",
-        "log", "partition", "position", "id", "delay", "at")
+        "log", "partition", "position", "id", "delay", "at", "tags")
     } catch {
       guard try line.members(limit: 10).contains(where: { $0.name == "term" }) else { throw error }
       return try line.members(

@@ -90,6 +90,7 @@ extension HTTPFrontend {
     guard partitioner == nil || expected == nil else {
       throw .badRequest("use partitioner or expectedOffset: each partition has its own offsets")
     }
+    let guards: [Guard] = try GuardText.guards(of: reply.request)
     let named = try reply.request.producer()
     let producer: StreamProducer? = named.map {
       StreamProducer($0.id, epoch: $0.epoch, sequence: $0.sequence)
@@ -98,7 +99,10 @@ extension HTTPFrontend {
       do throws(OperationError) {
         // The rules may have changed while the body was parsed.
         try gate.check(.produce, on: log, caller)
-        let (records, bareString) = try parsed.get()
+        // A guard tells whether a key exists.
+        if !guards.isEmpty { try gate.check(.consume, on: LogName.meant(by: log), caller) }
+        var (records, bareString) = try parsed.get()
+        records.guards = guards
         if let bareString, service.core.holdsJSON(log) {
           throw RecordLines.ambiguousString.at(line: bareString)
         }
@@ -115,8 +119,7 @@ extension HTTPFrontend {
             reply.json(text)
           case .failure(let error):
             if case .write(let failure, _) = error, let offsets = failure.offsetsOfDuplicate {
-              let (first, next): (UInt64, UInt64) = (offsets.first ?? 0, (offsets.last ?? 0) + 1)
-              return reply.json("{\"offset\":\(first),\"nextOffset\":\(next),\"duplicate\":true}")
+              return reply.json(Self.text(ofDuplicateAt: offsets))
             }
             guard case .write(.log(.stream(let why)), _) = error else { return reply.fail(error) }
             Self.respond(to: named, refusal: error, why, [], reply)
@@ -139,6 +142,19 @@ extension HTTPFrontend {
     } _: { bytes, _ throws(OperationError) in
       try RecordLines.records(in: bytes, for: log, on: service.core)
     }
+  }
+
+  /// The response to a write whose ids exist. They may come from several writes, so it has the place of each record.
+  private static func text(ofDuplicateAt offsets: [UInt64]) -> String {
+    let (first, next): (UInt64, UInt64) = (offsets.min() ?? 0, (offsets.max() ?? 0) + 1)
+    let records: String = places(zip(repeatElement(0, count: offsets.count), offsets))
+    return "{\"offset\":\(first),\"nextOffset\":\(next),\"duplicate\":true,\(records)}"
+  }
+
+  /// The member "records" of a response.
+  fileprivate static func places(_ all: some Sequence<(UInt32, UInt64)>) -> String {
+    let records: [String] = all.map { "{\"partition\":\($0),\"offset\":\($1)}" }
+    return "\"records\":[\(records.joined(separator: ","))]"
   }
 
   private func latest(in log: String, _ service: LogService, _ reply: Reply, _ caller: Caller)
@@ -278,10 +294,7 @@ extension RecordText {
 
 extension KeyRoute {
   /// The response to an append with a partitioner.
-  fileprivate var text: String {
-    let records = zip(partitions, offsets).map { "{\"partition\":\($0),\"offset\":\($1)}" }
-    return "{\"records\":[\(records.joined(separator: ","))]}"
-  }
+  fileprivate var text: String { "{\(HTTPFrontend.places(zip(partitions, offsets)))}" }
 }
 
 extension JSONObject {

@@ -2,6 +2,7 @@ import HTTP1
 import JSON
 import LogAPI
 import LogOperations
+import Terms
 
 /// What a GET of a stream asks for (sections 5.6 to 5.8).
 struct StreamQuery {
@@ -67,15 +68,17 @@ struct StreamQuery {
   /// In seconds.
   let timeout: Int64
   let cursor: UInt64?
-  /// Only records with this key; empty for all.
-  let key: [UInt8]
+  /// Only records with one of these; empty for all.
+  let terms: TermSet
+  /// Whether the newest record comes first. An offset is then where the last response has ended.
+  let isBackward: Bool
 
   init(_ request: HTTPRequest) throws(OperationError) {
     let options = try Options(request)
     (mode, view, encoding) = (options.mode, options.view, options.encoding)
     (limit, timeout) = (options.limit, options.timeout)
     cursor = try request.number("cursor", 0...1 << 62)
-    key = try request.key() ?? []
+    (terms, isBackward) = (try request.terms(), try request.isBackward())
     guard request.parameter("onLost") == nil else {
       throw .badRequest("onLost needs partitions=all")
     }
@@ -97,10 +100,26 @@ struct StreamQuery {
       throw .badRequest("use only one of offset, time and tail")
     }
     let start = resumed ?? offset ?? time.map { .time($0) } ?? tail
+    guard !isBackward || mode == .catchUp && time == nil && tail == nil && offset != .oldestKept
+    else {
+      throw .badRequest(
+        "backward=true begins at the end, or before an offset: remove live, time, tail and offset=-1"
+      )
+    }
     guard start != nil || mode == .catchUp || view != nil else {
       throw .badRequest("live=\(mode.rawValue) needs an offset: -1, now, or a Stream-Next-Offset")
     }
-    self.start = start ?? .oldestKept
+    self.start = isBackward && start == .end ? .oldestKept : start ?? .oldestKept
+  }
+
+  func request(for log: String) -> ReadRequest {
+    var request: ReadRequest = ReadRequest(log, from: start)
+    (request.terms, request.isBackward) = (terms, isBackward)
+    request.wantsGuard = !terms.isEmpty && mode != .sse
+    request.consistency = mode == .catchUp && !isBackward ? .linearizableIfPossible : .linearizable
+    // Otherwise a search would never catch up with a busy log.
+    if mode == .catchUp, !terms.isEmpty { request.stop = .end }
+    return request
   }
 
   /// The id of an event is the offset of its record. The first event has that of the record before the start.
@@ -138,11 +157,30 @@ extension HTTPRequest {
     try number("timeout", 1...300).map(Int64.init) ?? 20
   }
 
-  /// The key of a record. `+` is a space, as HTTP libraries send it.
   func key() throws(OperationError) -> [UInt8]? {
-    try choice(Self.binaryParameter, "at least one character") {
-      $0.isEmpty ? nil : Self.bytes(percentEncoded: $0.replacing("+", with: "%20"))
+    try choice("key", "at least one character", Self.term)
+  }
+
+  /// The values of `key` and `tag`, which may be repeated.
+  func terms() throws(OperationError) -> TermSet {
+    func all(_ name: String) throws(OperationError) -> [[UInt8]] {
+      try query.filter { $0.name == name }.map { given throws(OperationError) in
+        guard let bytes = Self.term(given.value) else {
+          throw .badRequest("\(name) must be at least one character")
+        }
+        return bytes
+      }
     }
+    return try TermSet(keys: all("key"), tags: all("tag"))
+  }
+
+  /// `+` is a space, as HTTP libraries send it.
+  private static func term(_ text: String) -> [UInt8]? {
+    text.isEmpty ? nil : bytes(percentEncoded: text.replacing("+", with: "%20"))
+  }
+
+  func isBackward() throws(OperationError) -> Bool {
+    try choice("backward", "true or false") { Bool($0) } ?? false
   }
 
   func number(_ name: String, _ range: ClosedRange<UInt64>) throws(OperationError) -> UInt64? {

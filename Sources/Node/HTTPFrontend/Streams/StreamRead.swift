@@ -34,6 +34,9 @@ final class StreamRead: HTTPFollower {
   private var start: UInt64?
   /// The offset of the first record of the last read; `source.next` if it had none.
   private var first: UInt64 = 0
+  /// The records of a single response so far, and their number. A search adds to them in several steps.
+  private var body: OutputBuffer = OutputBuffer(capacity: 0)
+  private var count: Int = 0
 
   private let exchange: HTTPExchange
   private let source: LogSource
@@ -71,6 +74,8 @@ final class StreamRead: HTTPFollower {
       case .failed(let status): fail(status)
       }
     }
+    // The search for a start, too, ends with its client.
+    if case .tail = query.start, source.isFiltered, !session.hasBegun { exchange.isLive = true }
   }
 
   private func stepSoon() {
@@ -101,7 +106,7 @@ final class StreamRead: HTTPFollower {
     maxRecords: Int, maxBytes: Int, _ each: (_ offset: UInt64, RecordView) -> Void
   ) throws(OperationError) -> Bool {
     source.limits = BatchLimits(records: maxRecords, bytes: maxBytes)
-    var found: UInt64?
+    var found: UInt64? = count > 0 ? first : nil
     defer { first = found ?? source.next }
     let progress: ReadProgress = try session.read { batch in
       batch.forEachRecord { offset, record in
@@ -115,17 +120,17 @@ final class StreamRead: HTTPFollower {
   // MARK: One response
 
   private func respond(_ format: StreamFormat) throws(OperationError) {
-    var body = OutputBuffer(capacity: 1_024)
-    var count = 0
     let onlyAsksForEnd: Bool = query.mode != .longPoll && query.start == .end
     if !onlyAsksForEnd {
-      let isRead = try read(maxRecords: query.limit, maxBytes: Self.responseBytes) {
+      let isRead = try read(
+        maxRecords: query.limit - count, maxBytes: Self.responseBytes - body.count
+      ) {
         format.write($1, at: $0, of: source, isFirst: count == 0, to: &body)
         count += 1
       }
       guard isRead else { return }
     }
-    if count == 0, source.isFiltered, !onlyAsksForEnd, source.next < source.log.stableEnd {
+    if !onlyAsksForEnd, searchesOn {
       // The search for a key ends with its client, or else when the time is over.
       exchange.isLive = true
       return .now() - began < .seconds(query.timeout) ? stepSoon() : timeOut()
@@ -138,19 +143,27 @@ final class StreamRead: HTTPFollower {
     if count == 0, query.mode == .longPoll {
       return source.log.isClosed ? finishPoll() : session.wait()
     }
-    send(&body, count: count, format)
+    send(format)
   }
 
-  /// Responds without records when the time for a wait is over.
+  /// Whether a search has more to find for this response. A long poll responds with its first matches.
+  private var searchesOn: Bool {
+    guard source.isFiltered, source.next < source.log.stableEnd, !source.isComplete,
+      source.transactionWait == nil
+    else { return false }
+    return count == 0
+      || query.mode == .catchUp && count < query.limit && body.count < Self.responseBytes / 2
+  }
+
+  /// Responds with the records so far when the time for a wait or a search is over.
   private func timeOut() {
     // Open records do not end the wait, but the client is not up to date before them.
     do throws(OperationError) { try session.refresh() } catch { return fail(error) }
     guard query.mode == .catchUp, let format else { return finishPoll() }
-    var body: OutputBuffer = OutputBuffer(capacity: 16)
-    send(&body, count: 0, format)
+    send(format)
   }
 
-  private func send(_ body: inout OutputBuffer, count: Int, _ format: StreamFormat) {
+  private func send(_ format: StreamFormat) {
     format.end(count, &body)
     let (headers, tag) = headers(count)
     session.close()
@@ -170,15 +183,16 @@ final class StreamRead: HTTPFollower {
 
   /// The headers of a response with the last `count` records that were read, and its entity tag.
   private func headers(_ count: Int) -> (all: Headers, tag: String?) {
-    let isUpToDate = isAtEnd && source.doubt == nil
+    let isUpToDate = (isAtEnd || source.isComplete) && source.doubt == nil
     var headers = StreamOffset.headers(
-      source.withHistory(source.next), isClosed: isUpToDate && source.log.isClosed)
+      source.withHistory(source.resumeOffset), isClosed: isUpToDate && source.isAtClosedEnd)
+    if let seen = source.guard { headers.append((GuardText.header, GuardText.text(of: seen))) }
     if isUpToDate { headers.append(("stream-up-to-date", "true")) }
     if let open = source.transactionWait { headers.append(open.header) }
     if query.mode == .longPoll {
       headers.append(("stream-cursor", "\(max(cursor, Self.interval))"))
     }
-    guard query.start != .end else { return (headers, nil) }
+    guard query.start != .end, !query.isBackward else { return (headers, nil) }
     let state = (source.log.isClosed ? ":c" : "") + (isUpToDate ? ":u" : "")
     let view = query.view.map { ":\($0.rawValue)" } ?? ""
     // Removed records never return, so between two offsets their number says which are left.

@@ -6,7 +6,6 @@ import LogAPI
 import Replication
 import LogOperations
 import NIOCore
-import Terms
 
 /// The Durable Streams protocol on /v1/stream/<log> (docs/http.md).
 extension HTTPFrontend {
@@ -62,9 +61,7 @@ extension HTTPFrontend {
   private func read(_ name: String, _ reply: Reply, _ caller: Caller) throws(OperationError) {
     if try reply.request.isForWholeTopic() { return try readTopic(name, reply, caller) }
     let query = try StreamQuery(reply.request)
-    var request = ReadRequest(reply.request.streamPath ?? name, from: query.start)
-    request.terms = TermSet(key: query.key)
-    request.consistency = query.mode == .catchUp ? .linearizableIfPossible : .linearizable
+    let request: ReadRequest = query.request(for: reply.request.streamPath ?? name)
     let session = try session(request, service(reply, caller, for: ["consume"], on: name), reply)
     StreamRead(query, session, reply, refusal: gate.laterDenial(ofReading: name, to: caller))
       .begin()
@@ -128,6 +125,7 @@ extension HTTPFrontend {
         ("distlog-start-offset", StreamOffset.text(source.withHistory(log.offsets.lowerBound))))
       if log.partitions > 0 { headers.append(("distlog-partitions", "\(log.partitions)")) }
       if service.core.config(of: log).compact == .on { headers.append(("distlog-compact", "true")) }
+      if log.isIndexed { headers.append(("distlog-index", "true")) }
       if log.expiry.idleMs > 0 { headers.append(("stream-ttl", "\(log.expiry.idleMs / 1_000)")) }
       if log.expiry.time > 0 {
         let time = CalendarTime.format(log.expiry.time)

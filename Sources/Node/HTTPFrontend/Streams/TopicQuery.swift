@@ -3,7 +3,6 @@ import HTTP1
 import JSON
 import LogAPI
 import LogOperations
-import Terms
 
 /// What a GET of a stream with `partitions=all` asks for.
 struct TopicQuery {
@@ -42,7 +41,10 @@ struct TopicQuery {
     if let text = lastID ?? (relative == nil ? offset : nil) {
       request.position = try PositionText.bytes(of: text)
     }
-    request.terms = TermSet(key: try http.key() ?? [])
+    request.terms = try http.terms()
+    guard try !http.isBackward() else {
+      throw .badRequest("backward=true reads one log or partition: remove partitions=all")
+    }
     request.skipsLoss =
       try http.choice("onLost", "fail or skip") { ["fail": false, "skip": true][$0] } ?? false
     request.stopsAtEnd = options.mode == .catchUp

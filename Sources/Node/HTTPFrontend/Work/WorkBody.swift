@@ -208,7 +208,7 @@ struct WorkBody: Sendable {
   ) throws(OperationError) {
     var members: JSONMembers = try output.members(
       "log", "value", "key", "headers", "partitioner", "time", "encoding", "hasEmptyKey",
-      "hasNullValue", "id", "delay", "at", "attempt", "offset", "slot", "epoch", "jobId")
+      "hasNullValue", "id", "delay", "at", "attempt", "offset", "slot", "epoch", "jobId", "tags")
     let needsLog: () -> OperationError = {
       output.wrong("needs a \"log\", whose name has \(LogName.rule)")
     }

@@ -247,8 +247,8 @@ package final class LogSource: ReadSource {
   private func begin(at start: ReadRequest.Start) throws(OperationError) -> ReadStep {
     switch request.stop {
     case .never, .time: break
-    case .end: stopOffset = end
-    case .offset(let offset): stopOffset = offset
+    case .end: stop(at: end)
+    case .offset(let offset): stop(at: offset)
     }
     if request.isBackward { stop(at: end) }
     switch start {
@@ -270,6 +270,10 @@ package final class LogSource: ReadSource {
       try checkOrigin(of: start)
       guard start.offset <= end else {
         throw .offsetOutOfRange(offset: start.offset, available: log.offsets)
+      }
+      guard !request.isBackward else {
+        stop(at: start.offset)
+        return try begin(at: .earliest)
       }
       try seekPastLoss(to: start.offset)
     case .time(let time): return findOffset(at: time)

@@ -7,6 +7,7 @@ package struct ReadRequest {
     /// The read waits if the log has not reached the offset.
     case offset(HistoryOffset)
     /// An offset from `LogSource.withHistory`. It cannot be beyond the end, nor from another log of the same name.
+    /// A backward read goes on with the records before it.
     case issued(HistoryOffset)
     /// The oldest record when the read begins.
     case earliest

@@ -1,0 +1,40 @@
+import HTTP1
+import LogAPI
+import LogOperations
+import Protobuf
+
+/// Guards as HTTP clients see them. A history returns one in a header, and a write passes it on in the same header.
+enum GuardText {
+  static let header: String = "distlog-guard"
+
+  static func text(of seen: Guard) -> String { PositionText.text(of: seen.serialized()) }
+
+  /// The guards of a write: those of histories, and one for the written keys if the query has `unchangedSince`.
+  static func guards(of request: HTTPRequest) throws(OperationError) -> [Guard] {
+    var guards: [Guard] = []
+    // Libraries join the values of a repeated header with commas.
+    for list in request.values(header) {
+      for text in list.split(separator: ",", omittingEmptySubsequences: false) {
+        guards.append(try parse(String(text.filter { !$0.isWhitespace })))
+      }
+    }
+    if let offset = try request.number("unchangedSince", 0...UInt64.max) {
+      var simple: Guard = Guard()
+      simple.offset = offset
+      guards.append(simple)
+    }
+    return guards
+  }
+
+  /// The history is the last field, so a text that was cut short lacks it.
+  private static func parse(_ text: String) throws(OperationError) -> Guard {
+    guard let bytes = try? PositionText.bytes(of: text), let seen = try? Guard(serialized: bytes),
+      seen.history != nil, !seen.keys.isEmpty || !seen.tags.isEmpty
+    else {
+      throw .badRequest(
+        "Distlog-Guard must be that header of a read with key= or tag=, unchanged; for an offset, use ?unchangedSince="
+      )
+    }
+    return seen
+  }
+}
