@@ -18,7 +18,7 @@ from harness import checks, clusters, servers
 from harness.checks import equal, true
 from harness.clients import browser, logclient
 from harness.clients.stubs import log_pb2 as pb
-from harness.clients.webconsole import Dev, check_contrast, screenshot, until, visit
+from harness.clients.webconsole import ODD, Dev, check_contrast, looks_right, press, screenshot, show, until, visit
 
 check = checks.Checks()
 
@@ -92,6 +92,40 @@ def records_are_found_by_offset_and_time_with_the_keyboard(dev, context):
     controls = [node for node in nodes if node["role"]["value"] in ("button", "textbox", "searchbox", "combobox", "checkbox", "region")]
     true(len(controls) > 15 and all(node["name"]["value"] for node in controls), "each control has a name for screen readers")
     page.close()
+
+
+@check
+def a_history_is_shown_newest_first_in_pages(dev, context):
+    client = logclient.Client(dev.nodes[2])
+    records = [pb.Record(key=ODD.encode() if number % 2 else b"other", value=b"<img src=x> %d" % number) for number in range(260)]
+    client.create("spread", partitions=2)
+    for log, index, method in ("accounts", pb.TOGGLE_ON, "Found by the index"), ("scanned", pb.TOGGLE_OFF, "this is a scan"):
+        client.create(log, index=index)
+        client.log.Produce(pb.ProduceRequest(log=log, records=records), timeout=checks.HANG)
+        page = visit(dev, context, log)
+        until(page, "#following", "Following")
+        press(page, "History")
+        until(page, "#following", "Enter a key")
+        page.fill("#key", ODD)
+        for button, status, offsets in [("History", "^100 records of the key.*older", range(259, 59, -2)),
+                                        ("Next records", "^30 records of the key.*start of the log", range(59, 0, -2))]:
+            press(page, button)
+            until(page, "#following", f"{status}.*{method}")
+            until(page, "#records tbody", rf"(?s)^{offsets[0]}\s.*> {offsets[-1]}\s*$")
+            equal(page.locator("#records td:first-child").all_inner_texts(), [str(offset) for offset in offsets])
+        true(ODD in page.inner_text("#records"), "the key is shown as it is")
+        looks_right(page, "history")
+        press(page, "Details")
+        until(page, "#settings-facts", r"Index\s+" + ("on" if index == pb.TOGGLE_ON else "off"))
+        show(page, "log=spread")
+        until(page, "#following", "Following spread")
+        page.fill("#key", "k")
+        press(page, "History")
+        until(page, "#following", "one partition, such as spread@0")
+        page.click("#views >> text=Topics")
+        until(page, "#logs", r"accounts\s.*259, indexed")
+        equal((page.inner_text("#logs").count("indexed"), page.errors), (1, []))
+        page.close()
 
 
 @check

@@ -10,7 +10,7 @@ const query = { sort: "name" };
 
 function extent(log) {
   if (log.queue) return { text: "queue", title: "Show its jobs", link: { queue: log.name } };
-  const state = (log.compact ? ", compacted" : "") + (log.closed ? ", closed" : "");
+  const state = (log.compact ? ", compacted" : "") + (log.index ? ", indexed" : "") + (log.closed ? ", closed" : "");
   return (log.partitionCount ? plural(log.partitionCount, "partition") : range(log.startOffset, log.endOffset)) + state;
 }
 

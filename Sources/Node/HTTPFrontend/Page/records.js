@@ -1,8 +1,8 @@
-// The records of a log or topic: following, reading pages, and searching.
+// The records of a log or topic: following, reading pages, searching, and a key's history.
 import { toClipboard } from "./command.js";
 import { letterActions, letterState, watchLetters } from "./letters.js";
 import { bytesOf, errorText, isError, openRecord, preview } from "./record.js";
-import { ask, pause } from "./server.js";
+import { ask, pause, refusal } from "./server.js";
 import { PAGE, findSource } from "./sources.js";
 import { contents, showTitle } from "./topic.js";
 import { $, fill, number, plural, put } from "./view.js";
@@ -11,7 +11,7 @@ import { $, fill, number, plural, put } from "./view.js";
 const SEARCH_PAGE = 2000;
 /** The server keeps 1,024 bytes of an error, but any producer can write a longer header of that name. */
 const ERROR_LENGTH = 4096;
-/** The last records that were read, oldest first. */
+/** The last records that were read, in that order. */
 let records = [];
 let reading = new AbortController();
 /** What is shown; null until the server has described it. The form may already name another log. */
@@ -20,6 +20,8 @@ let connection = null;
 /** The offset or position at which "Next records" goes on; empty for the start that the form names, null at the end. */
 let next = null;
 let isFromTyped = false;
+/** Whether the records are the history of the form's key. */
+let isHistory = false;
 let isDrawDue = false;
 /** The log that the heading names. */
 let titled = null;
@@ -88,7 +90,7 @@ async function readOn(place, parameters, signal) {
   const after = response.headers.get("stream-next-offset");
   place.query = `offset=${after}`;
   place.transaction = response.headers.get("distlog-open-transaction");
-  next = response.headers.has("stream-up-to-date") ? null : source.kind === "topic" ? after : parseInt(after);
+  next = response.headers.has("stream-up-to-date") ? null : source.kind === "topic" || isHistory ? after : parseInt(after);
   return batch;
 }
 
@@ -110,7 +112,7 @@ function matcher() {
 
 /** In a topic, the server picks the records of a key that a query can hold: short, and in ASCII. It does not say how many it has passed. */
 const filter = (place) => (source?.kind === "topic" && /^[ -~]{1,1024}$/.test(place.key) ? `&key=${encodeURIComponent(place.key)}` : "");
-const found = (place) => `${number(records.length)} found${filter(place) ? "" : ` in ${plural(place.searched, "record")}`}`;
+const found = (place) => `${number(records.length)} found${filter(place) || isHistory ? "" : ` in ${plural(place.searched, "record")}`}`;
 
 /** Reads until a page is full of matches, or up to the end. That of one log is where it ended when the search began. */
 async function search(place, signal) {
@@ -128,6 +130,18 @@ async function search(place, signal) {
     $("progress").value = next === null ? 1 : (next - place.first) / (source.end - place.first);
   } while (next !== null && records.length < PAGE && !place.transaction);
   say(found(place) + (next === null ? `, up to the end of the ${source.kind}.` : `${records.length < PAGE ? heldBack(place) : ""}. Next records searches on.`));
+}
+
+/** Reads a page of the key's records, newest first. */
+async function readHistory(place, signal) {
+  if (source.kind === "topic") throw refusal(`a history is read in one partition, such as ${titled}@0; Latest finds that of a key`);
+  $("progress").removeAttribute("value");
+  do {
+    say(`Searching ${source.title}: ${found(place)}…`);
+    add(await readOn(place, `backward=true&limit=${PAGE - records.length}&key=${encodeURIComponent(place.key)}`, signal));
+  } while (next !== null && records.length < PAGE && !place.transaction);
+  const rest = next === null ? ", back to the start of the log" : place.transaction ? heldBack(place) : ". Next records shows older ones";
+  say(`${plural(records.length, "record")} of the key, newest first${rest}. ${source.isIndexed ? "Found by the index" : "The log has no index, so this is a scan"}.`);
 }
 
 /** Opens the latest record of the form's key. */
@@ -169,7 +183,7 @@ async function show(position = "") {
   const { signal } = (reading = new AbortController());
   const [log, from] = [$("log").value.trim(), $("from").value.trim()];
   const place = { searched: 0, key: $("key").value, matches: matcher() };
-  const read = isSearch() ? search : $("follow").checked ? follow : readPage;
+  const read = isHistory ? readHistory : isSearch() ? search : $("follow").checked ? follow : readPage;
   if (isSearch()) $("follow").checked = false;
   [$("stop").disabled, $("progress").value, next] = [!isSearch(), 0, position];
   $("copy").disabled = isSearch() || position !== ""; // its command would print other records
@@ -188,7 +202,7 @@ async function show(position = "") {
       if (!place.query) {
         const described = await findSource(log, signal);
         signal.throwIfAborted();
-        place.query = position ? `offset=${position}` : from ? described.start(from) : read === search ? "offset=-1" : described.newest;
+        place.query = position ? `offset=${position}` : from ? described.start(from) : read === search ? "offset=-1" : isHistory ? "offset=now" : described.newest;
         source = described;
       }
       await read(place, signal);
@@ -197,17 +211,18 @@ async function show(position = "") {
       if (signal.aborted) return;
       // The topic had one partition, and has grown.
       if (error.reason === "PARTITION_NEEDED") return void show();
-      say(`Not ${read === search ? "searching" : "following"}: ${error.message}.${error.isRefusal ? "" : " Trying again."}`, "bad");
+      say(`Not ${isSearch() ? "searching" : "following"}: ${error.message}.${error.isRefusal ? "" : " Trying again."}`, "bad");
       if (error.isRefusal) break;
       await pause(500);
     }
   }
   if (!signal.aborted) $("stop").disabled = true;
+  if (!signal.aborted && isHistory) $("progress").value = 0;
 }
 
 /** Follows a log until the viewer leaves. */
 export function openRecords(name, signal) {
-  [$("log").value, $("from").value, $("key").value, $("text").value, $("follow").checked] = [name, "", "", "", true];
+  [$("log").value, $("from").value, $("key").value, $("text").value, $("follow").checked, isHistory] = [name, "", "", "", true, false];
   signal.addEventListener("abort", () => {
     reading.abort();
     [records, titled] = [[], null];
@@ -218,6 +233,7 @@ export function openRecords(name, signal) {
 
 $("search").onsubmit = (event) => {
   event.preventDefault();
+  isHistory = false;
   // Following would push the record that was searched for out of sight.
   if ($("from").value.trim()) $("follow").checked = false;
   show();
@@ -225,7 +241,7 @@ $("search").onsubmit = (event) => {
 $("follow").onchange = () => {
   if ($("follow").checked) $("key").value = $("text").value = "";
   $("from").value = $("follow").checked || source?.kind === "topic" ? "" : (records[0]?.offset ?? "");
-  isFromTyped = false;
+  isFromTyped = isHistory = false;
   show();
 };
 $("more").onclick = () => {
@@ -236,10 +252,15 @@ $("more").onclick = () => {
   $("search").requestSubmit();
 };
 // Another search starts over, unless the viewer has typed where.
-$("from").oninput = () => ([isFromTyped, next] = [true, ""]);
+$("from").oninput = () => ([isFromTyped, next, isHistory] = [true, "", false]);
 $("log").oninput = $("key").oninput = $("text").oninput = () => {
-  next = "";
+  [next, isHistory] = ["", false];
   if (!isFromTyped) $("from").value = "";
 };
 $("format").onchange = draw;
 $("latest").onclick = lookUp;
+$("history").onclick = () => {
+  if (!$("key").value) return say("Enter a key to show its history.", "bad");
+  [$("from").value, $("text").value, isFromTyped, isHistory] = ["", "", false, true];
+  show();
+};

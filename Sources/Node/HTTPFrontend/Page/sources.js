@@ -18,7 +18,7 @@ export function timeOf(from, rule = "“From” must be an offset, or a time") {
 function oneLog(name, headers) {
   const end = parseInt(headers.get("stream-next-offset"));
   return {
-    title: name, kind: "log", end, path: `${stream(name)}?view=records&encoding=base64`,
+    title: name, kind: "log", end, isIndexed: headers.has("distlog-index"), path: `${stream(name)}?view=records&encoding=base64`,
     newest: `tail=${PAGE}`,
     start: (from) => (isOffset(from) ? `offset=${from.replaceAll(",", "")}` : `time=${timeOf(from)}`),
     after: (record) => record.offset + 1,

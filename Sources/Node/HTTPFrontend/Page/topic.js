@@ -22,7 +22,7 @@ export function showTabs(log, view, isQueue) {
 export function showTitle(log, view, isQueue = log === lastQueue) {
   setTitle(isQueue ? `Queue ${log}` : log);
   showTabs(log, view, isQueue);
-  $("latest").hidden = isQueue;
+  $("latest").hidden = $("history").hidden = isQueue;
   const write = { text: isQueue ? "Add a job" : "Write a record", action: () => writeRecord(log, isQueue) };
   putAll($("actions"), isQueue ? [write] : [{ text: "Change retention", action: () => changeRetention(topicOf(log)) }, write]);
 }
@@ -40,7 +40,7 @@ function showContents(log) {
 
 // The fields of a LogConfig that have a row of their own wording, or need none.
 const WORDED = [
-  "retentionMs", "retentionBytes", "retentionRecords", "retainForCursors", "compact", "compactAfterMs", "tombstoneRetentionMs", "readOnly",
+  "retentionMs", "retentionBytes", "retentionRecords", "retainForCursors", "compact", "compactAfterMs", "tombstoneRetentionMs", "readOnly", "index",
   "maxRecordBytes", "keepBatches", "expiresUnixNano", "expireIdleMs", "labels", "partitions", "segmentBytes", "contentType",
 ];
 
@@ -63,6 +63,7 @@ function showSettings({ config, closed }) {
     ["Retention", limits ? `at most ${limits}${config.partitions > 1 ? " in each partition" : ""}` : "no limit"],
     ["Waits for consumers", isOn("retainForCursors") ? "yes" : "no"],
     ["Compaction", isOn("compact") ? `after ${time(config.compactAfterMs)}; tombstones stay for ${time(config.tombstoneRetentionMs)}` : "off"],
+    ["Index", isOn("index") ? "on" : "off"],
     ["Writes", closed ? "closed for good" : isOn("readOnly") ? "refused: read-only" : `up to ${bytes(config.maxRecordBytes ?? 0)} a record`],
     ["Kafka’s batches", isOn("keepBatches") && "kept as they were sent"], ["Expires", timeText(config.expiresUnixNano)],
     ["Expires when idle for", config.expireIdleMs > 0 && time(config.expireIdleMs)],
