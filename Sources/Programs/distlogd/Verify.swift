@@ -59,9 +59,13 @@ struct Verify: ParsableCommand {
   ) throws(CommitLogError) -> Inspection {
     var inspection = try CommitLog.inspect(
       folder: folder, options: .withCodecs, progress: progress)
+    try checkServerFiles(&inspection)
+    return inspection
+  }
+
+  private func checkServerFiles(_ inspection: inout Inspection) throws(CommitLogError) {
     try inspection.checkOldestCheckpoint(in: folder)
     try inspection.checkIndexes(in: folder, on: LinuxDisk(readOnly: true))
-    return inspection
   }
 
   private func repair(_ inspection: Inspection) throws {
@@ -78,7 +82,8 @@ struct Verify: ParsableCommand {
     let time = Date().formatted(.iso8601.dateSeparator(.omitted).timeSeparator(.omitted))
     let done = Exit.orLeave { () throws(CommitLogError) in
       try CommitLog.repair(
-        folder: folder, inspection, saved: "\(folder)/saved-\(time)", options: .withCodecs)
+        folder: folder, inspection, saved: "\(folder)/saved-\(time)", options: .withCodecs,
+        ownChecks: checkServerFiles)
     }
     for sentence in done { note(sentence) }
     guard Exit.orLeave(finishRepair) else {

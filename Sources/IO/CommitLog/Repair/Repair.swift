@@ -235,9 +235,10 @@ extension CommitLog {
 
   /// Does what `inspection` announces, and returns a sentence for each step. Saves removed data in a new folder whose
   /// path begins with `saved`. Throws if the folder is in use, or has changed since the inspection.
+  /// - Parameter ownChecks: adds the faults in files that only the log's owner can check, as it has for `inspection`.
   package static func repair(
     folder path: String, _ inspection: Inspection, saved: String,
-    options: Options = Options()
+    options: Options = Options(), ownChecks: (inout Inspection) throws(CommitLogError) -> Void
   ) throws(CommitLogError) -> [String] {
     let folder = DataFolder(path: path)
     let disk = LinuxDisk()
@@ -245,7 +246,9 @@ extension CommitLog {
     // Inspect the folder again, because a server may have run since the inspection.
     var inspector = Inspector(disk, path: path)
     inspector.options = options
-    guard try inspector.run().findings == inspection.findings else {
+    var again: Inspection = try inspector.run()
+    try ownChecks(&again)
+    guard again.findings == inspection.findings else {
       throw .notADataFolder(
         folder: path, why: "it has changed since the check; nothing was repaired, check it again"
       )
