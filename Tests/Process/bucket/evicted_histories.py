@@ -1,6 +1,6 @@
 """Histories, guards and ids of records that are only in the bucket.
 
-    evicted_histories.py [CHECK ...]
+evicted_histories.py [CHECK ...]
 """
 # ci:
 
@@ -28,7 +28,11 @@ def evicted(cluster, log, **config):
     fill(leader, log, range(200))
     last = status(leader).commit_index
     fill(leader, log, range(200, COUNT))
-    within(60, lambda: sum(each.evicted_index >= last for each in status(leader).servers) == len(cluster.nodes), "records are evicted")
+    within(
+        60,
+        lambda: sum(each.evicted_index >= last for each in status(leader).servers) == len(cluster.nodes),
+        "records are evicted",
+    )
     await_state(leader)
 
 
@@ -75,7 +79,14 @@ def a_tail_has_empty_heartbeats_until_its_start_is_found(store):
         node = cluster.leader()
         node.terminate()
         client = Client(cluster.start().leader())
-        tail = {"log": "scanned", "start": pb.START_TAIL, "offset": 40, "stop": pb.STOP_END, "heartbeat_ms": 250, "max_records": 100}
+        tail = {
+            "log": "scanned",
+            "start": pb.START_TAIL,
+            "offset": 40,
+            "stop": pb.STOP_END,
+            "heartbeat_ms": 250,
+            "max_records": 100,
+        }
         with bucket.proxy.hang(only=of_packs):
             old = client.stream(**tail, key_filter=b"k7")
             streams = [client.stream(**tail, keys=[b"k7"], whole_topic=whole) for whole in (False, True)]

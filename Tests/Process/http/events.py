@@ -1,6 +1,6 @@
 """Histories, guards, tags and ids over HTTP, through a follower.
 
-    events.py [CHECK ...]
+events.py [CHECK ...]
 """
 # test:
 
@@ -52,7 +52,9 @@ class Log:
         return found
 
     def call(self, method, request):
-        return self.ask("POST", f"/log.v1.Log/{method}", json.dumps({"log": self.name, **request}), {"Content-Type": "application/json"})
+        return self.ask(
+            "POST", f"/log.v1.Log/{method}", json.dumps({"log": self.name, **request}), {"Content-Type": "application/json"}
+        )
 
 
 def offsets(answer):
@@ -75,15 +77,29 @@ def refused(answer, status, reason="INVALID_ARGUMENT", says="", **metadata):
 def a_history_has_the_same_records_with_and_without_an_index(cluster):
     for log in Log(cluster, "indexed"), Log(cluster, "scanned", index=pb.TOGGLE_OFF):
         # Between these records, a scan takes several steps.
-        for record in {"key": "a"}, {"key": "é +&", "tags": ["a", "v i p"]}, {"key": "a"}, {"tags": [7]}, {"key": "a", "tags": ["v i p"]}:
+        for record in (
+            {"key": "a"},
+            {"key": "é +&", "tags": ["a", "v i p"]},
+            {"key": "a"},
+            {"tags": [7]},
+            {"key": "a", "tags": ["v i p"]},
+        ):
             equal(log.post(record, *[{"key": "other", "value": "x" * 100_000}] * 9).status, 200)
         for query, right in [
-                ("key=a", [[0, 20, 40]]), ("key=nobody", [[]]), ("tag=a", [[10]]), ("key=%C3%A9+%2B%26", [[10]]),
-                ("key=a&tag=v+i+p&tag=7&key=nobody", [[0, 10, 20, 30, 40]]), ("key=a&tail=2", [[20, 40]]),
-                ("key=a&limit=2", [[0, 20], [40]]), ("key=a&backward=true", [[40, 20, 0]]),
-                ("key=a&backward=true&limit=2", [[40, 20], [0]]), ("key=nobody&backward=true", [[]]),
-                ("key=a&backward=true&offset=40", [[20, 0]]), ("key=a&backward=true&offset=now", [[40, 20, 0]]),
-                ("tag=v+i+p&partitions=all", [[10, 40]])]:
+            ("key=a", [[0, 20, 40]]),
+            ("key=nobody", [[]]),
+            ("tag=a", [[10]]),
+            ("key=%C3%A9+%2B%26", [[10]]),
+            ("key=a&tag=v+i+p&tag=7&key=nobody", [[0, 10, 20, 30, 40]]),
+            ("key=a&tail=2", [[20, 40]]),
+            ("key=a&limit=2", [[0, 20], [40]]),
+            ("key=a&backward=true", [[40, 20, 0]]),
+            ("key=a&backward=true&limit=2", [[40, 20], [0]]),
+            ("key=nobody&backward=true", [[]]),
+            ("key=a&backward=true&offset=40", [[20, 0]]),
+            ("key=a&backward=true&offset=now", [[40, 20, 0]]),
+            ("tag=v+i+p&partitions=all", [[10, 40]]),
+        ]:
             equal(log.pages(query), right, f"{query} in {log.name}")
         equal(offsets(log.get("backward=true&limit=2")), [49, 48])
         following = log.get("tag=new&offset=-1").headers["stream-next-offset"]
@@ -111,7 +127,9 @@ def a_write_passes_on_the_guard_of_a_history(cluster):
     refused(log.post({"key": "alice"}, guard=f"{alice}, {vip}"), 409, "CONFLICT", offset="2", term="tag")
     stored(log.post({"key": "alice"}, guard=alice), 3)
     refused(log.post({"key": "alice"}, guard=log.guard("key=alice&limit=1")), 409, "CONFLICT", offset="3")
-    for offset, query in enumerate(["key=alice&backward=true&limit=1", "key=alice&tail=1", "key=alice&live=long-poll&offset=5"], 4):
+    for offset, query in enumerate(
+        ["key=alice&backward=true&limit=1", "key=alice&tail=1", "key=alice&live=long-poll&offset=5"], 4
+    ):
         stored(log.post({"key": "alice"}, guard=log.guard(query)), offset)
     equal(log.get("").headers["distlog-guard"], None)
 
@@ -132,8 +150,13 @@ def an_offset_guards_the_written_keys(cluster):
     refused(log.post({"key": "alice"}, query="unchangedSince=1&partitioner=crc32"), 409, "CONFLICT", offset="2")
     refused(log.post({"key": "alice"}, query="unchangedSince=9"), 400, "OFFSET_OUT_OF_RANGE")
     producer = {"Producer-Id": "p", "Producer-Epoch": "0"}
-    equal([log.post({"key": key}, query="unchangedSince=0", headers={**producer, "Producer-Seq": number}).status
-           for key, number in [("dave", "0"), ("dave", "0"), ("dave", "1"), ("erin", "1")]], [200, 204, 409, 200])
+    equal(
+        [
+            log.post({"key": key}, query="unchangedSince=0", headers={**producer, "Producer-Seq": number}).status
+            for key, number in [("dave", "0"), ("dave", "0"), ("dave", "1"), ("erin", "1")]
+        ],
+        [200, 204, 409, 200],
+    )
 
 
 @check
@@ -148,7 +171,9 @@ def an_id_is_stored_once_and_refused_where_it_has_no_effect(cluster):
     refused(plain.post(first), 409, "NOT_A_QUEUE", "--index on")
     refused(log.post({"id": "y", "delay": 5}), 409, "NOT_A_QUEUE")
     refused(log.post({"id": ""}), 400, says="distlog-id")
-    with_id = pb.ProduceRequest(log="ids@queue", record=pb.Record(key=b"a", value=b"1", headers=[pb.Header(name="distlog-id", value=b"x")]))
+    with_id = pb.ProduceRequest(
+        log="ids@queue", record=pb.Record(key=b"a", value=b"1", headers=[pb.Header(name="distlog-id", value=b"x")])
+    )
     true(Client(log.node).log.Produce(with_id, timeout=HANG).ids_exist, "the libraries' form of an id is checked, too")
     equal([log.client.offsets(each.name) for each in (log, plain)], [(0, 2), (0, 0)])
 
@@ -160,14 +185,24 @@ def what_cannot_be_obeyed_is_refused(cluster):
     for wrong in "", "null", "undefined", "0", f"{guard},", *(guard[:length] for length in range(1, len(guard))):
         refused(log.post({"key": "alice"}, guard=wrong), 400, says="Distlog-Guard")
     refused(plain.post({"key": "alice"}, guard=plain.guard("key=alice")), 400, "NOT_INDEXED", "--index on")
-    for record, says in [({"tags": "a"}, "array"), ({"tags": [""]}, "empty"), ({"tags": [None]}, "empty"), ({"tags": list(range(9))}, "8")]:
+    for record, says in [
+        ({"tags": "a"}, "array"),
+        ({"tags": [""]}, "empty"),
+        ({"tags": [None]}, "empty"),
+        ({"tags": list(range(9))}, "8"),
+    ]:
         refused(log.post(record), 400, says=says)
     refused(log.post({}, query="unchangedSince=0"), 400, says="no record has a key")
     refused(log.post({"key": "a"}, query="unchangedSince="), 400, says="a number")
     refused(log.ask("POST", "/v1/stream/private", "x", {"Distlog-Guard": guard}), 400, says="/v1/records")
     refused(log.ask("POST", "/v1/stream/private?unchangedSince=0", "x"), 400, says="/v1/records")
     refused(log.ask("GET", "/v1/keys/private?key=a&key=b"), 400, says="more than once")
-    for query in "tag=", "key=a&key=", "backward", *(f"backward=true&{more}" for more in ("live=sse", "tail=1", "offset=-1", "partitions=all")):
+    for query in (
+        "tag=",
+        "key=a&key=",
+        "backward",
+        *(f"backward=true&{more}" for more in ("live=sse", "tail=1", "offset=-1", "partitions=all")),
+    ):
         refused(log.get(query), 400)
     refused(log.post({"key": "alice"}, guard=guard, who="nobody"), 403, "ACL_DENIED", "consume")
     stored(log.post({"key": "alice", "id": "x"}, who="nobody"), 0)
@@ -195,18 +230,53 @@ def curl_and_other_sites_can_pass_guards_on(cluster):
     log, who = Log(cluster, "curl"), cluster.credentials("root")
 
     def curl(path, *words):
-        return subprocess.run(["curl", "-sS", "--noproxy", "*", "--cacert", who.ca, "--cert", who.certificate, "--key", who.key, "-o", "/dev/null",
-                               f"https://localhost:{log.node.http_port}/v1/{path}", *words], capture_output=True, text=True, check=True).stdout
+        return subprocess.run(
+            [
+                "curl",
+                "-sS",
+                "--noproxy",
+                "*",
+                "--cacert",
+                who.ca,
+                "--cert",
+                who.certificate,
+                "--key",
+                who.key,
+                "-o",
+                "/dev/null",
+                f"https://localhost:{log.node.http_port}/v1/{path}",
+                *words,
+            ],
+            capture_output=True,
+            text=True,
+            check=True,
+        ).stdout
 
     guards = [curl(f"stream/curl?key={key}", "-w", "distlog-guard: %header{distlog-guard}") for key in "ab"]
-    equal([curl("records/curl", "-H", guards[0], "-H", guards[1], "-d", '{"key": "b", "value": 1}', "-w", "%{http_code}") for _ in range(2)],
-          ["200", "409"])
+    equal(
+        [
+            curl("records/curl", "-H", guards[0], "-H", guards[1], "-d", '{"key": "b", "value": 1}', "-w", "%{http_code}")
+            for _ in range(2)
+        ],
+        ["200", "409"],
+    )
     asked = {"Origin": ORIGIN, "Access-Control-Request-Method": "POST"}
-    true("distlog-guard" in log.ask("OPTIONS", "/v1/records/curl", None, asked).headers["access-control-allow-headers"], "it may be sent")
-    true("distlog-guard" in log.ask("GET", "/v1/stream/curl?key=a", None, {"Origin": ORIGIN}).headers["access-control-expose-headers"], "and read")
+    true(
+        "distlog-guard" in log.ask("OPTIONS", "/v1/records/curl", None, asked).headers["access-control-allow-headers"],
+        "it may be sent",
+    )
+    true(
+        "distlog-guard"
+        in log.ask("GET", "/v1/stream/curl?key=a", None, {"Origin": ORIGIN}).headers["access-control-expose-headers"],
+        "and read",
+    )
 
 
 if __name__ == "__main__":
     checks.give_up_after(300)
     with servers.Workspace() as workspace:
-        sys.exit(check.run(kafkas.cluster(workspace, "--http-origins", ORIGIN, rules="p, nobody, private, produce\n"), only=sys.argv[1:]))
+        sys.exit(
+            check.run(
+                kafkas.cluster(workspace, "--http-origins", ORIGIN, rules="p, nobody, private, produce\n"), only=sys.argv[1:]
+            )
+        )

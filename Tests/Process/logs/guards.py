@@ -32,7 +32,8 @@ def event(key, value=b"v", *, tags=(), ids=()):
 
 def request(log, *records, since=None, **fields):
     """`since` is the offset of a guard on the keys of the records."""
-    return pb.ProduceRequest(log=log, records=records, **({} if since is None else {"guards": [pb.Guard(offset=since)]}), **fields)
+    guards = {} if since is None else {"guards": [pb.Guard(offset=since)]}
+    return pb.ProduceRequest(log=log, records=records, **guards, **fields)
 
 
 def write(client, log, *records, **fields):
@@ -41,7 +42,8 @@ def write(client, log, *records, **fields):
 
 def conflict(call, offset, term):
     info = expect(call, Code.ABORTED).info
-    equal((info.reason, info.metadata.get("offset"), info.metadata["term"]), ("CONFLICT", None if offset is None else str(offset), term))
+    equal((info.reason, info.metadata.get("offset"), info.metadata["term"]),
+          ("CONFLICT", None if offset is None else str(offset), term))
 
 
 def stale(call, cause):
@@ -217,7 +219,8 @@ def what_cannot_be_checked_is_refused(cluster):
     client = Client(cluster.leader())
     client.create("strict", index=pb.TOGGLE_ON)
     client.create("compacted", index=pb.TOGGLE_ON, compact=pb.TOGGLE_ON)
-    invalid(lambda: list(client.log.ProduceStream(iter([request("strict", event(b"a"), since=0)]))), "only Produce and ProduceAll")
+    invalid(lambda: list(client.log.ProduceStream(iter([request("strict", event(b"a"), since=0)]))),
+            "only Produce and ProduceAll")
     invalid(lambda: list(client.log.ProduceStream(iter([request("strict", event(b"a", ids=[b"x"]))]))), "not on ProduceStream")
     invalid(lambda: write(client, "strict", event(b""), since=0), "no record has a key")
     invalid(lambda: write(client, "strict", *(event(b"%d" % n) for n in range(257)), since=0), "256")
