@@ -62,6 +62,8 @@ extension LogMethod {
 
     package init(rawValue: UInt8) { self.rawValue = rawValue }
 
+    package func contains(_ one: Traits) -> Bool { rawValue & one.rawValue == one.rawValue }
+
     /// Does not use this server's copy of the log, so it starts also where that is unfit for reads.
     package static var anyServer: Traits { Traits(rawValue: 1) }
     /// Starts also on a server that is stopping.

@@ -1,6 +1,26 @@
 package import CommitLog
 import Synchronization
 
+/// The logs that the worker has to look at.
+private struct Changes {
+  /// With more changes than this, the worker looks at all logs.
+  private static var limit: Int { 1 << 18 }
+
+  /// Nil for all.
+  var logs: [UInt64]?
+  var isReported: Bool = false
+
+  /// Returns whether the worker has been told of earlier ones.
+  mutating func add(_ ids: [UInt64]?) -> Bool {
+    if let ids, logs?.count ?? 0 < Self.limit {
+      for id in ids where logs?.last != id { logs?.append(id) }
+    } else {
+      logs = nil
+    }
+    return exchange(&isReported, with: true)
+  }
+}
+
 /// The indexes of one server's logs. Any thread.
 ///
 /// An index is derived: each server builds its own from applied records, and no checkpoint, backup or bucket has it. So whatever
@@ -12,15 +32,6 @@ package final class TermIndexes<D: Disk>: Sendable {
     /// The last entry as of which an index was opened or dropped. An older state must not undo that.
     var asOf: UInt64 = 0
   }
-
-  private struct Changes {
-    /// The logs that the worker has to look at; nil for all.
-    var logs: [UInt64]?
-    var isReported: Bool = false
-  }
-
-  /// With more changes than this, the worker looks at all logs.
-  private static var maxChanges: Int { 1 << 18 }
 
   let folder: IndexFolder<D>
   let memory: RowMemory
@@ -47,15 +58,7 @@ package final class TermIndexes<D: Disk>: Sendable {
 
   /// Has the worker look at the logs with these ids; nil: at all. Cheap, because each commit calls it.
   package func noteChanges(of logs: [UInt64]?) {
-    let wasReported: Bool = changes.withLock { changes in
-      if let logs, changes.logs?.count ?? 0 < Self.maxChanges {
-        changes.logs?.append(contentsOf: logs)
-      } else {
-        changes.logs = nil
-      }
-      return exchange(&changes.isReported, with: true)
-    }
-    if !wasReported { wake() }
+    if !changes.withLock({ $0.add(logs) }) { wake() }
   }
 
   /// Nil stands for all logs, as at the first call.

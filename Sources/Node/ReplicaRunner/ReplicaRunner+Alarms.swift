@@ -51,7 +51,7 @@ extension ReplicaRunner {
   }
 
   private func diskSpaceAlarm() -> ServerAlarm? {
-    switch (replica.diskFullError, replica.spaceLevel) {
+    switch (replica.diskFullError, replica.ledger.level) {
     case (.outOfFiles(let file)?, _):
       ServerAlarm(
         .diskFull,

@@ -12,7 +12,7 @@ extension Replica {
   /// Nil if anything is unusual.
   package var steadyState: SteadyState? {
     guard let leader = core.leader, core.hasCommittedInTerm, leaderAbsence == nil,
-      diskQueue.isHealthy, spaceLevel == .enough, !isHeldBack, !snapshotAwaitsSpace,
+      diskQueue.isHealthy, ledger.level == .enough, !isHeldBack, !snapshotAwaitsSpace,
       fitness.bits == 0, !isCommitStalled, !lacksMajorityWithSpace,
       otherDefaults.isEmpty
     else { return nil }

@@ -47,6 +47,16 @@ package enum Role: String, Sendable {
   case preCandidate
   case candidate
   case leader
+
+  /// The synthesized one is an indirect call from other modules, and each turn of a server compares its role many times.
+  @inlinable package static func == (left: Role, right: Role) -> Bool {
+    switch (left, right) {
+    case (.follower, .follower), (.preCandidate, .preCandidate), (.candidate, .candidate),
+      (.leader, .leader):
+      true
+    default: false
+    }
+  }
 }
 
 /// Why this server cannot change the membership now.

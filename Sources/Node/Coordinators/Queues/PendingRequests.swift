@@ -38,11 +38,13 @@ struct PendingRequests {
     var (bytes, cost): (UInt64, UInt64) = (0, 0)
     let limit: UInt64 = min(host.window, Self.maxWriteBytes)
     for (id, request) in exchange(&requests, with: []) {
-      let size: UInt64 = request.entryBytes
+      let need: WorkerNeed? = request.need
+      let size: UInt64 = need?.entryBytes ?? 0
       let fits: Bool = size == 0 || bytes == 0 || bytes + size <= limit
-      if fits, request.mayPassOutputs || !holdsOutputs, !request.waits(on: host, besides: cost) {
+      if fits, !holdsOutputs || request.mayPassOutputs, need?.waits(on: host, besides: cost) != true
+      {
         bytes += size
-        cost += request.worker.map { $0.outputBytes + $0.space.cost } ?? 0
+        cost += need.map { $0.outputBytes + $0.results.cost } ?? 0
         taken.append((id, request))
       } else {
         holdsOutputs = true
@@ -53,25 +55,40 @@ struct PendingRequests {
   }
 }
 
+/// The space that a worker's request takes.
+private struct WorkerNeed {
+  let outputBytes: UInt64
+  /// About the size of its outputs and errors.
+  let entryBytes: UInt64
+  let results: SpaceRequest
+
+  init(_ request: WorkerRequest) {
+    (outputBytes, results) = (request.outputBytes, request.space)
+    entryBytes = request.results.reduce(outputBytes) { $0 + $1.noteBytes(hasID: false) }
+  }
+
+  func waits(on host: any CoordinatorHost, besides earlier: UInt64 = 0) -> Bool {
+    outputBytes > 0 && host.answer(to: SpaceRequest(.add, bytes: outputBytes)) == .later
+      || host.answer(to: results, besides: earlier) == .later
+  }
+}
+
 extension QueueRequest {
   /// Nil for a request that only extends a lease, which needs no entry.
-  fileprivate var worker: WorkerRequest? {
-    if case .work(let request) = action, request.purpose != .extend { request } else { nil }
+  fileprivate var need: WorkerNeed? {
+    guard case .work(let request) = action, request.purpose != .extend else { return nil }
+    return WorkerNeed(request)
   }
 
-  fileprivate var outputBytes: UInt64 { worker?.outputBytes ?? 0 }
-
-  /// About the size of its outputs and errors.
-  fileprivate var entryBytes: UInt64 {
-    worker.map { $0.results.reduce($0.outputBytes) { $0 + $1.noteBytes(hasID: false) } } ?? 0
+  fileprivate var outputBytes: UInt64 {
+    if case .work(let request) = action, request.purpose != .extend {
+      request.outputBytes
+    } else {
+      0
+    }
   }
 
-  fileprivate func waits(on host: any CoordinatorHost, besides earlier: UInt64 = 0) -> Bool {
-    guard let worker else { return false }
-    let outputs: SpaceRequest = .init(.add, bytes: worker.outputBytes)
-    return outputs.bytes > 0 && host.answer(to: outputs) == .later
-      || host.answer(to: worker.space, besides: earlier) == .later
-  }
+  fileprivate func waits(on host: any CoordinatorHost) -> Bool { need?.waits(on: host) == true }
 
   /// Whether it may run before earlier requests that wait. The end of a wait must follow its request.
   fileprivate var mayPassOutputs: Bool {

@@ -134,6 +134,10 @@ struct ClusterSpace {
 
   var leastRoom: UInt64 { peers.reduce(UInt64.max) { min($0, $1.report.room.records) } }
 
+  func leastCommands(appended: UInt64) -> UInt64 {
+    peers.reduce(UInt64.max) { min($0, room($1, appended).commands) }
+  }
+
   /// Whether a majority without the leader can store a deletion.
   var othersCanDelete: Bool { peers.count { $0.isVoter && !$0.report.isBlocked } >= quorum }
 

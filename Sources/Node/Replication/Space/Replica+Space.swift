@@ -18,8 +18,6 @@ extension Replica {
   package func measured(_ measurement: SpaceMeasurement?) { space.ledger.measured(measurement) }
 
   package var ledger: SpaceLedger { space.ledger }
-  /// As in `ledger`, which is slow to copy.
-  package var spaceLevel: FreeSpace.Level { space.ledger.level }
 
   /// Whether the reserve may be sized for the leader's state, and not for this server's.
   package var plansAhead: Bool { space.plannedAhead != nil }

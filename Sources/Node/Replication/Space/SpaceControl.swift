@@ -15,7 +15,7 @@ final class SpaceControl {
   /// In nanoseconds.
   private static let releasePause: UInt64 = 3_000_000_000
 
-  var ledger = SpaceLedger()
+  let ledger: SpaceLedger = SpaceLedger()
   /// The entry of the `StateAhead` for which the reserve is planned.
   var plannedAhead: UInt64?
   var cluster: ClusterSpace {

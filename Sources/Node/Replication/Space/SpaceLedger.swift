@@ -32,7 +32,7 @@ import Raft
 ///
 /// A request needs room on the leader and on a majority of the voters, whose reports are in `cluster`. It gets *later* while
 /// that majority includes a voter that lags, or the commit would use the reserve of a full one.
-package struct SpaceLedger: Sendable {
+package final class SpaceLedger {
   /// How long a request waits for cleaning, in nanoseconds.
   package static let patience: UInt64 = 10_000_000_000
   /// A queue's new notes leave so many times their size to others.
@@ -77,10 +77,13 @@ package struct SpaceLedger: Sendable {
   private var secondMargin: UInt64 { covered == nil ? window : min(margin, window) }
   package var level: FreeSpace.Level { room.records == 0 ? .full : measuredLevel }
 
+  /// Whether `pressure` is at least high.
+  var isScarce: Bool { room.records < max(1, scarceRoom) }
+
   /// How much it is worth to copy for more space.
   var pressure: CleaningPressure {
     if level == .full { return .full }
-    return room.records < scarceRoom ? .high : level == .low ? .low : .none
+    return isScarce ? .high : level == .low ? .low : .none
   }
 
   // MARK: Requests
@@ -107,6 +110,9 @@ package struct SpaceLedger: Sendable {
         records: request.bytes, uncommitted: uncommitted(), isCurrent: isCurrent)
       return waits ? .later : .now
     case .advance:
+      // The usual case, in which every server has room.
+      let least: UInt64 = min(room.commands, cluster.leastCommands(appended: appended))
+      if lasting == 0, request.notes == 0, cost < least { return .now }
       let notes: UInt64 = Mutant.notesTakeAllRoom.isOn ? 0 : request.notes
       let kept: UInt64 = notes * Self.leftForEachNoteByte + (lasting > 0 ? lasting + margin / 2 : 0)
       guard kept == 0 || fits({ $0.commands > kept }) else { return .no }
@@ -135,20 +141,20 @@ package struct SpaceLedger: Sendable {
   }
 
   /// Counts a request that has got *now*, until its entry is in the log.
-  mutating func admit(_ request: SpaceRequest) { queued += request.cost }
+  func admit(_ request: SpaceRequest) { queued += request.cost }
 
   /// Call when no admitted request is left without its entry.
-  mutating func queuesEmptied() { (queued, unreported) = (0, 0) }
+  func queuesEmptied() { (queued, unreported) = (0, 0) }
 
   /// Call regularly on the leader.
   /// - Parameter isShort: whether the class `advance` gets another answer than *now*.
-  mutating func noteShortage(_ isShort: Bool, at now: Instant) {
+  func noteShortage(_ isShort: Bool, at now: Instant) {
     let since: Instant = shortage?.since ?? now
     shortage = isShort ? (since, now.since(since) >= Self.patience) : nil
   }
 
   /// Call regularly. It limits how long `awaitsRelease` is true.
-  mutating func notePause(at now: Instant) {
+  func notePause(at now: Instant) {
     let since: Instant = pause?.since ?? now
     pause = admits(records: 0) ? nil : (since, now.since(since) >= Self.patience)
   }
@@ -166,7 +172,7 @@ package struct SpaceLedger: Sendable {
 
   // MARK: Entries and measurements
 
-  mutating func measured(_ new: SpaceMeasurement?) {
+  func measured(_ new: SpaceMeasurement?) {
     // Commands that have changed nothing are still counted.
     (queued, unreported) = (queued / 2, 0)
     guard let new else { return }
@@ -184,7 +190,7 @@ package struct SpaceLedger: Sendable {
 
   /// Returns whether to measure again: the reserve has to grow, or half of the room is gone, in which indexes and checkpoints are not counted.
   /// - Parameter logs: the number of named logs after the entry.
-  mutating func add(_ entry: PendingEntry, logs: Int) -> Bool {
+  func add(_ entry: PendingEntry, logs: Int) -> Bool {
     let (before, half, wasCovered) = (room.commands, measuredRoom.commands / 2, debt == 0)
     let bytes: UInt64 = UInt64(entry.header.frameBytes)
     if entry.body.isEmpty { pause = nil } else { charge(bytes, state: UInt64(entry.body.count)) }
@@ -195,7 +201,7 @@ package struct SpaceLedger: Sendable {
   }
 
   /// Counts the entry of a command. Plain records never pass the first margin.
-  private mutating func charge(_ bytes: UInt64, state: UInt64) {
+  private func charge(_ bytes: UInt64, state: UInt64) {
     let cost: UInt64 = bytes + state * SpacePlan.costOfState
     queued -= min(queued, cost)
     // Finds the part of the cost for which the leader and a majority have room.
@@ -209,19 +215,19 @@ package struct SpaceLedger: Sendable {
   }
 
   /// Counts an entry that was on disk, but not applied, when this process started.
-  mutating func add(stored entry: PendingEntry, logs: Int) {
+  func add(stored entry: PendingEntry, logs: Int) {
     growth.add(entry, logs: logs)
     updateRoom()
   }
 
-  mutating func withdraw(_ entry: PendingEntry) {
+  func withdraw(_ entry: PendingEntry) {
     appended -= UInt64(entry.header.frameBytes)
     updateRoom()
   }
 
   /// Any use of the reserve stops records until the next measurement. Commands stop only if an entry has needed it: on a full
   /// disk, cleaning uses it all the time. Returns whether to measure again.
-  mutating func note(reserveUses uses: ReserveUses) -> Bool {
+  func note(reserveUses uses: ReserveUses) -> Bool {
     guard measuredRoom.commands > 0, let known = last?.reserveUses else { return false }
     if uses.forEntries > known.forEntries {
       measuredRoom = .nothing
@@ -233,7 +239,7 @@ package struct SpaceLedger: Sendable {
     return true
   }
 
-  private mutating func updateRoom() {
+  private func updateRoom() {
     room = measuredRoom.less(appended - min(appended, written) + debt)
   }
 
@@ -249,21 +255,19 @@ package struct SpaceLedger: Sendable {
     return (bytes - min(bytes, covered?.headroom ?? 0)) * SpacePlan.costOfState
   }
 
-  mutating func stateReplaced(logs: Int) {
+  func stateReplaced(logs: Int) {
     growth.replaced(logs: logs)
     updateRoom()
   }
 
   /// As `StateGrowth.ask`. The measurement `isUrgent` if requests may be refused until it is done.
   @inline(__always)
-  mutating func askForStateSize(
+  func askForStateSize(
     applied index: UInt64, pending: () -> [PendingEntry], at now: Instant
   ) -> (growth: UInt64, isUrgent: Bool)? {
     guard let covered, growth.total > covered.state.growth else { return nil }
-    // The pressure is at least high.
-    let lacksSpace: Bool = room.records < max(1, scarceRoom)
     let asked: UInt64? = growth.ask(
-      after: covered.state, headroom: covered.headroom, lacksSpace: lacksSpace,
+      after: covered.state, headroom: covered.headroom, lacksSpace: isScarce,
       applied: index, pending: pending, at: now)
     return asked.map { ($0, debt > 0) }
   }

@@ -11,7 +11,7 @@ import Testing
 
 /// The ledgers of three servers, beside the true free space of their disks. Nothing is cleaned. The first server leads.
 private struct Disks {
-  private(set) var ledgers: [SpaceLedger] = Array(repeating: SpaceLedger(), count: 3)
+  let ledgers: [SpaceLedger] = (0..<3).map { _ in SpaceLedger() }
   private(set) var free: [UInt64]
   let plan: SpacePlan
   private let state: ReplicatedState

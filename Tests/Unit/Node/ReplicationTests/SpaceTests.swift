@@ -160,7 +160,7 @@ import Testing
     group.run(milliseconds: 3_000)
     try #require(group.offsets("gone", on: small).count < 20)
     #expect(group[small].core.log.lastIndex == group[small].core.durable)
-    #expect(group[small].diskFullError == nil && group[small].spaceLevel == .full)
+    #expect(group[small].diskFullError == nil && group[small].ledger.level == .full)
     group.limit(small, room: 1 << 20)
     try group.maintain()
     #expect(try group.readable("gone", on: small) == 20)
