@@ -253,7 +253,8 @@ def an_id_works_over_http(cluster):
         return web.ask(cluster.leader().http_port, "POST", "/v1/records/posted", body, tls=cluster.tls())
 
     stored = {"offset": 0, "nextOffset": 1}
-    equal([json.loads(post(1).body) for _ in range(2)], [stored, {**stored, "duplicate": True}])
+    repeated = {**stored, "duplicate": True, "records": [{"partition": 0, "offset": 0}]}
+    equal([json.loads(post(1).body) for _ in range(2)], [stored, repeated])
     equal(post(2).status, 409)
 
 
