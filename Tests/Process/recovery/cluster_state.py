@@ -12,6 +12,7 @@ from harness.clients.history import History, judge
 from harness.clients.stubs import log_pb2
 from harness.clusters import servers_of
 from harness.storage import datafolder
+from harness.storage.offlinetools import distlogd
 
 FLAGS = ["--storage-segment-bytes", "1MiB", *clusters.CALM]
 check = checks.Checks()
@@ -137,7 +138,11 @@ def a_single_server_without_checkpoints_reports_the_loss_and_the_remedy(workspac
     fill(producer, cluster, server)
     producer.close()
     equal(server.terminate(), 0, "exit code")
+    stores = {file: file.read_bytes() for file in server.data.glob("logs/*/*.store")}
+    repair = ["verify", server.data, "--repair", "--confirm", min(stores).parent.name]
     damage_checkpoints(server)
+    true("no later one can be read" in distlogd(*repair, code=10), "a repair says that the fault remains")
+    true(all(file.read_bytes() == data for file, data in stores.items()), "it changes no segment")
     known = len(server.log())
     server.begin()
     equal(server.wait(30), 74, "exit code")
