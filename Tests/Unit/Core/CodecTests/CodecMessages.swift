@@ -42,7 +42,7 @@ let codecMessages: [any ProtobufMessage.Type] = [
   ReportRequest.self, ServerReport.self, ServerAlarm.self, FetchRequest.self, FetchResponse.self,
   StateRequest.self, StateChunk.self, ForwardedAppends.self, ForwardedAppend.self,
   ForwardedOutcomes.self, ForwardedOutcome.self, ForwardedFailure.self, ForwardedCall.self,
-  ForwardedResponse.self, JoinRequest.self, JoinResponse.self,
+  ForwardedResponse.self, JoinRequest.self, JoinResponse.self, Verdict.self, GuardOrigin.self,
   InitProducerRequest.self,
   InitProducerResponse.self, WhoAmIRequest.self, WhoAmIResponse.self, CheckAccessRequest.self,
   CheckAccessResponse.self, PeerMessage.self, DeliverResponse.self,

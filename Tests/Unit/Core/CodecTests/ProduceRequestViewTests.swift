@@ -10,6 +10,7 @@ import Testing
     var records: [[String]]
     var log: String
     var inlineFailures: Bool
+    var guards: [Guard]
   }
 
   @Test(arguments: [1, 2, 3, 4] as [UInt64])
@@ -115,7 +116,7 @@ import Testing
     let request = try? ProduceRequest(serialized: bytes)
     let reader = ProduceRequestReader(.none)
     let view = withExtendedLifetime(reader) {
-      bytes.withUnsafeBytes { raw in (try? reader.read(raw)).map(told) }
+      bytes.withUnsafeBytes { raw in try? told(reader.read(raw)) }
     }
     #expect(view == request.map(told), "\(place) \(hex(bytes).prefix(400))")
     return request != nil
@@ -136,10 +137,10 @@ import Testing
     }
     return Told(
       record: request.record.map(told), records: request.records.map(told), log: request.log,
-      inlineFailures: request.inlineFailures)
+      inlineFailures: request.inlineFailures, guards: request.guards)
   }
 
-  private func told(_ view: ProduceRequestView) -> Told {
+  private func told(_ view: ProduceRequestView) throws -> Told {
     func told(_ record: RecordView) -> [String] {
       var stored = record.headers[...]
       return [
@@ -165,6 +166,7 @@ import Testing
     let records = view.records.map(told)
     return Told(
       record: view.hasRecord ? told(view.record) : nil, records: records,
-      log: String(decoding: view.log, as: UTF8.self), inlineFailures: view.inlineFailures)
+      log: String(decoding: view.log, as: UTF8.self), inlineFailures: view.inlineFailures,
+      guards: try view.guards(atMost: .max))
   }
 }

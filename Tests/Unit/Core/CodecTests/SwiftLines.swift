@@ -5,7 +5,7 @@ import Protobuf
 private let renamed = [
   "founding": "initialcluster", "further_partition": "isinfurtherpartition",
   "disputed": "isdisputed", "check_bucket": "checksbucket",
-  "turn": "receipt", "previous_turn": "previousreceipt",
+  "turn": "receipt", "previous_turn": "previousreceipt", "finding": "number",
 ]
 
 /// The computed properties, which a `Mirror` does not show.
