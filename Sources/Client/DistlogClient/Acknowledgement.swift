@@ -2,7 +2,7 @@ internal import LogAPI
 
 /// The server's confirmation that a batch is in the log.
 public struct Acknowledgement: Sendable, Equatable {
-  /// The offsets of the batch's records, without gaps.
+  /// The offsets of the batch's records, without gaps. For a duplicate by ids, the range around `recordOffsets`.
   public let offsets: ClosedRange<UInt64>
   /// Timestamp of the batch's first record, in nanoseconds since 1970; 0 for a duplicate.
   public let timestamp: UInt64
@@ -14,6 +14,13 @@ public struct Acknowledgement: Sendable, Equatable {
   /// Whether the batch was already in the log from an earlier attempt, and was not written again.
   public let isDuplicate: Bool
 
+  /// The offset of each record. Those of a duplicate by ids may lie anywhere; they are unknown, and this is empty, for an append
+  /// of `produceAll` that has no id itself.
+  public var recordOffsets: [UInt64] { existingOffsets ?? Array(offsets) }
+  /// Whether the batch is a duplicate by its ids. It has then used no sequence number.
+  package var idsExist: Bool { existingOffsets != nil }
+  private let existingOffsets: [UInt64]?
+
   /// For each record of a batch with a partitioner; otherwise empty. `offsets` then has only that of the first record.
   package let places: [PartitionOffset]
 
@@ -23,7 +30,9 @@ public struct Acknowledgement: Sendable, Equatable {
   init(
     _ response: ProduceResponse, to batch: ProduceBatch, after last: UInt64? = nil
   ) throws(DistlogError) {
-    let (first, end) = (response.offset, batch.isKeyed ? response.offset : response.lastOffset)
+    let existing: [UInt64]? = response.idsExist ? response.recordOffsets : nil
+    let first: UInt64 = existing?.min() ?? response.offset
+    let end: UInt64 = batch.isKeyed ? first : existing?.max() ?? response.lastOffset
     let count: Int = batch.count
     if batch.isKeyed, response.duplicate, response.recordOffsets.isEmpty {
       places = Array(repeating: .unknown, count: count)
@@ -34,7 +43,8 @@ public struct Acknowledgement: Sendable, Equatable {
     }
     guard response.failure == nil, count > 0, end >= first,
       places.count == (batch.isKeyed ? count : 0),
-      batch.isKeyed || end - first == UInt64(count) - 1,
+      existing.map({ $0.isEmpty || $0.count == count })
+        ?? (batch.isKeyed || end - first == UInt64(count) - 1),
       places.first == .unknown || (last.map({ first > $0 }) ?? true)
     else {
       let before = last.map { " after offset \($0)" } ?? ""
@@ -44,6 +54,7 @@ public struct Acknowledgement: Sendable, Equatable {
       throw error
     }
     offsets = first...end
+    existingOffsets = existing
     timestamp = response.timestampUnixNano
     term = response.term
     isDuplicate = response.duplicate

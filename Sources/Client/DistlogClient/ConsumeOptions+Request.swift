@@ -10,6 +10,8 @@ extension ConsumeOptions {
   /// Whether the read goes by positions, not by offsets.
   package var readsSeveral: Bool { readsAllPartitions || !logs.isEmpty }
 
+  package var hasFilter: Bool { !key.isEmpty || !keys.isEmpty || !tags.isEmpty }
+
   /// A server that is cut off from the others knows an old end of the log.
   var asksLeaderForEnd: Bool { stop == .end && !takesLocalEnd }
 
@@ -41,6 +43,8 @@ extension ConsumeOptions {
     request.consistency = isLinearizable || ownsCursor || asksLeaderForEnd ? .linearizable : .local
     request.onTruncated = lost == .skip ? .earliest : .fail
     request.keyFilter = key
+    (request.keys, request.tags) = (keys, tags)
+    (request.backward, request.limit, request.withGuard) = (isBackward, limit ?? 0, wantsGuard)
     let (seconds, attoseconds) = heartbeat.components
     request.heartbeatMs = UInt32(clamping: seconds * 1000 + attoseconds / 1_000_000_000_000_000)
     setStart(of: &request)
@@ -53,6 +57,8 @@ extension ConsumeOptions {
     var request = request(heartbeat: .zero)
     request.stop = .offset
     request.stopOffset = 0
+    (request.backward, request.limit, request.withGuard) = (false, 0, false)
+    if !startMoves { (request.keyFilter, request.keys, request.tags) = ([], [], []) }
     request.stableNext = start == .next
     return request
   }
@@ -61,6 +67,8 @@ extension ConsumeOptions {
   /// must therefore replace it with an offset when it begins.
   var startMoves: Bool {
     switch start {
+    // The first message tells the position. The search for it may outlast a single call.
+    case .latest where hasFilter && !isBackward, .tail where hasFilter && !isBackward: false
     // The first message of a read of several logs tells the position.
     case .latest, .next, .tail, .time, .cursor: !readsSeveral
     case .earliest, .offset: false
@@ -115,10 +123,17 @@ extension ConsumeOptions {
     if stop == .end { stop = .offset(batch.endOffset) }
   }
 
+  /// Like `resume(after:)`, for a batch of the read itself. A backward read keeps its start, and lowers its stop.
+  mutating func advance(past batch: RecordBatch) {
+    limit = limit.map { $0 - min($0, UInt64(batch.count)) }
+    guard isBackward else { return resume(after: batch) }
+    (logID, hadOnePartition, stop) = (batch.logID, true, .offset(batch.nextOffset))
+  }
+
   /// Moves the start forward to `position`, up to which the server has read. With a key filter, that can be far beyond
   /// the last record returned. `earliest` becomes an offset, too: later it could lie beyond records that were not read.
   mutating func resume(at position: (offset: UInt64, history: UInt64)?) {
-    guard !readsSeveral, let position else { return }
+    guard !readsSeveral, !isBackward, let position else { return }
     if case .offset(let offset) = start, position.offset < offset { return }
     start = .offset(position.offset)
     history = position.history

@@ -63,6 +63,16 @@ public struct ConsumeOptions: Sendable, Equatable {
   public var isLinearizable = false
   /// Returns only records with exactly this key; empty for all records.
   public var key: [UInt8] = []
+  /// More keys: a record is returned if it has `key`, one of these, or one of `tags`. At most 256 in all.
+  public var keys: [[UInt8]] = []
+  /// Values of the header `distlog-tag`; see `keys`.
+  public var tags: [[UInt8]] = []
+  /// Whether the newest record comes first. The stop `never` counts as `end`. This and the next two need a single log.
+  public var isBackward: Bool = false
+  /// The read ends after this number of records; nil for no limit.
+  public var limit: UInt64?
+  /// Whether batches have `RecordBatch.guard`. Needs a key or a tag, and implies `isLinearizable`.
+  public var wantsGuard: Bool = false
   /// Maximum number of records per batch.
   public var maxRecords: UInt32 = 10_000
   /// Maximum size of a batch in bytes; a single larger record is still returned.

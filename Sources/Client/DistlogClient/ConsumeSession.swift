@@ -28,6 +28,8 @@ package final class ConsumeSession {
   private var channel: RPCChannel?
   private var hasEnded = false
   private var hasConnected = false
+  /// The guard of a backward read's first batch. After a reconnection, the server would report the lowered stop.
+  private var firstGuard: Guard?
   /// Whether `stream` is at the leader only to get the first position of a read of several logs.
   private var awaitsPosition = false
   /// The object of the bucket that servers have failed to read since the last record. Heartbeats do not end that outage.
@@ -49,6 +51,8 @@ package final class ConsumeSession {
   init(_ options: ConsumeOptions, seeds: Seeds, timeout: Duration) {
     self.options = options
     if options.logs.isEmpty, !options.position.isEmpty { self.options.readsAllPartitions = true }
+    if options.isBackward, options.stop == .never { self.options.stop = .end }
+    if options.wantsGuard { self.options.isLinearizable = true }
     self.seeds = seeds
     self.timeout = timeout
   }
@@ -85,13 +89,18 @@ package final class ConsumeSession {
     while true {
       do throws(DistlogError) {
         let limit = ContinuousClock.now + timeLeft(in: outage)
-        guard let batch = try await open(before: limit, isolation: actor).next() else {
+        guard options.limit != 0, var batch = try await open(before: limit, isolation: actor).next()
+        else {
           hasEnded = true
           break
         }
         try checkGap(of: batch)
         try options.requireAllPartitions(in: batch)
-        options.resume(after: batch)
+        options.advance(past: batch)
+        if options.isBackward {
+          firstGuard = firstGuard ?? batch.guard
+          batch.guard = firstGuard
+        }
         if batch.count > 0 { unreadable = nil }
         if awaitsPosition, !batch.position.isEmpty { stream.take()?.cancel() }
         if batch.isStalled { await leaveStalledServer(isolation: actor) }
@@ -244,7 +253,11 @@ package final class ConsumeSession {
     }
     var heartbeat: Duration = maxSilence / Self.heartbeatsPerSilence
     if options.stop != .never { heartbeat = min(heartbeat, Self.maxHeartbeatInterval) }
-    let request = options.request(heartbeat: heartbeat)
+    var request = options.request(heartbeat: heartbeat)
+    // Only a request with `keys` or `tags` gets heartbeats while the server searches for its start.
+    if !request.keyFilter.isEmpty, seeds.featureLevel.read({ $0 }) >= NewField.level {
+      request.keys.append(exchange(&request.keyFilter, with: []))
+    }
     try await seeds.admit(request.serialized(), to: LogMethod.consumeStream.path, before: limit)
     let stream = ConsumeStream(request, on: channel, maxSilence: maxSilence, warnings: warnings)
     self.stream = stream

@@ -154,6 +154,8 @@ final class ConsumeStream: @unchecked Sendable {
 extension ConsumeStream: ClientCallHandler {
   func receive(_ message: UnsafeRawBufferPointer, on call: ClientCall) {
     guard ownFailure == nil else { return }
+    // The server still searches for the start of a filtered tail, and has no position yet.
+    guard !message.isEmpty else { return shared.withLock { $0.lastHeard = .now() } }
     do {
       checkedBytes = call.receivedBytes
       let batch = try RecordBatch(copying: message)
@@ -169,6 +171,7 @@ extension ConsumeStream: ClientCallHandler {
       }
       let waiter = shared.withLock { shared in
         if batch.nextOffset > shared.position { isForReader = true }
+        if batch.guard != nil, shared.lastServed == nil { isForReader = true }
         shared.lastHeard = .now()
         shared.lastServed = shared.lastHeard
         shared.position = max(shared.position, batch.nextOffset)

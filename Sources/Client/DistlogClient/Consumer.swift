@@ -87,6 +87,7 @@ extension DistlogClient {
     guard options.logs.isEmpty, options.position.isEmpty else {
       throw .badOptions("a cursor excludes logs and position; a group can read several logs")
     }
+    guard !options.isBackward else { throw .badOptions("a cursor cannot move backward") }
     _ = try Self.target(options.log)
     let limit = ContinuousClock.now + configuration.timeout
     var options = options

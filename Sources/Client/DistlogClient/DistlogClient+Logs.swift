@@ -9,12 +9,17 @@ public struct Append: Sendable, Equatable {
   public var records: [Record]
   /// The offset that the first record must get; nil for any.
   public var expectedOffset: UInt64?
+  /// Conditions on `log`. If one fails, no log gets its records.
+  public var guards: [Guard]
 
   /// Creates an append of `records` to `log`.
-  public init(_ records: [Record], to log: String, expectedOffset: UInt64? = nil) {
+  public init(
+    _ records: [Record], to log: String, expectedOffset: UInt64? = nil, guards: [Guard] = []
+  ) {
     self.records = records
     self.log = log
     self.expectedOffset = expectedOffset
+    self.guards = guards
   }
 }
 
@@ -22,13 +27,12 @@ extension DistlogClient {
   /// Appends records to several logs: to all or to none. Consumers of several logs get them one after the other.
   ///
   /// After an error with `isOutcomeUnknown`, they may be in the logs. With an expected offset the call can be repeated
-  /// safely: it then fails with the reason OFFSET_MISMATCH if they are.
+  /// safely: it then fails with the reason OFFSET_MISMATCH if they are. Guards work as in `produce(_:to:guards:)`.
   ///
   /// - Parameter appends: each for another log; at most 1,000 logs, 10,000 records and 1 MiB.
   /// - Returns: an acknowledgement for each append, in their order.
   @discardableResult
   public func produceAll(_ appends: [Append]) async throws(DistlogError) -> [Acknowledgement] {
-    var writer = WireWriter()
     var batches: [ProduceBatch] = []
     for append in appends {
       let batch = ProduceBatch(log: try Self.target(append.log))
@@ -36,22 +40,11 @@ extension DistlogClient {
         batch.append(configuration.addsTraceHeaders ? record.withTraceContext() : record)
       }
       batch.expectedOffset = append.expectedOffset
-      batch.complete(as: nil, sequence: 0)
+      batch.guards = append.guards
       batches.append(batch)
-      batch.withUnsafeBytes { writer.bytes(1, $0, always: true) }
     }
-    let answer: ProduceAllResponse = try await callLeader(.produceAll, writer.bytes())
-    guard answer.responses.count == appends.count else {
-      var error = DistlogError.unexpectedResponse(
-        "\(answer.responses.count) acknowledgements for \(appends.count) logs")
-      error.setOutcome(isUnknown: true)
-      throw error
-    }
-    var acknowledgements: [Acknowledgement] = []
-    for (response, batch) in zip(answer.responses, batches) {
-      acknowledgements.append(try Acknowledgement(response, to: batch))
-    }
-    return acknowledgements
+    return try await write(
+      batches, by: .produceAll, isIdempotent: appends.contains { !$0.guards.isEmpty })
   }
 
   /// Creates a log. Throws an error with the reason LOG_EXISTS if it exists, unless `ifNotExists` is true.

@@ -22,6 +22,7 @@ public final class DistlogClient: Sendable {
   var warnings: Warnings { seeds.warnings }
   /// The time limit of the last wait that was reported. The calls of one operation share their limit.
   private let reportedLimit: Monitor<ContinuousClock.Instant?> = Monitor(nil)
+  let idleProducers: Monitor<[CallProducer]> = Monitor([])
 
   /// Creates a client. Reads the certificate files, but does not connect yet.
   public init(_ configuration: ClientConfiguration) throws(DistlogError) {
@@ -64,15 +65,14 @@ public final class DistlogClient: Sendable {
     try await produce(records, in: ProduceBatch(log: Self.target(log)))
   }
 
-  func produce(_ records: [Record], in batch: ProduceBatch) async throws(DistlogError)
-    -> Acknowledgement
+  func produce(_ records: [Record], in batch: ProduceBatch, isIdempotent: Bool = false)
+    async throws(DistlogError) -> Acknowledgement
   {
     try await withSendSpan(log: batch.log, count: records.count) { () throws(DistlogError) in
       for record in records {
         batch.append(configuration.addsTraceHeaders ? record.withTraceContext() : record)
       }
-      let request = batch.withUnsafeBytes { [UInt8]($0) }
-      return try Acknowledgement(await callLeader(.produce, request), to: batch)
+      return try await write(batch, isIdempotent: isIdempotent)
     }
   }
 
@@ -253,7 +253,7 @@ public final class DistlogClient: Sendable {
       maxInFlight: maxInFlight, timeout: configuration.timeout)
   }
 
-  private func initProducer(
+  func initProducer(
     _ name: String, before limit: ContinuousClock.Instant
   ) async throws(DistlogError) -> ProduceStream.Identity {
     let response: InitProducerResponse = try await callLeader(
@@ -306,6 +306,8 @@ public final class DistlogClient: Sendable {
         let timeout = longPoll ?? (isRepeatable ? timeLeft / 2 : timeLeft)
         return try await call(path, request, on: channel, timeout: timeout)
       } catch {
+        // The leader recognizes a repeat before it checks guards, so no earlier attempt is in the log.
+        if error.failure.reason == .conflict { throw error.failure }
         guard error.failure.isTransient else { throw doubt ?? error.failure }
         await seeds.recordFailure(error.failure, from: channel)
         // The last attempts are too short to meet the bucket's failure again.

@@ -10,7 +10,14 @@ internal import Protobuf
 struct NewField: Sendable {
   /// Only what users ask for belongs here. A field that the library sets by itself must be harmless to ignore.
   static let all: [NewField] = [
-    NewField("indexes", in: ["CreateLog", "UpdateLog"], at: [2, 25])
+    NewField("indexes", in: ["CreateLog", "UpdateLog"], at: [2, 25]),
+    NewField("guards", in: ["Produce"], at: [17]),
+    NewField("guards", in: ["ProduceAll"], at: [1, 17]),
+    NewField("filters with several keys", in: ["ConsumeStream"], at: [28]),
+    NewField("filters with tags", in: ["ConsumeStream"], at: [29]),
+    NewField("backward reads", in: ["ConsumeStream"], at: [31]),
+    NewField("reads with a limit", in: ["ConsumeStream"], at: [32]),
+    NewField("guards", in: ["ConsumeStream"], at: [33]),
   ]
   static let level: UInt32 = 11
 

@@ -10,7 +10,7 @@ package final class ProduceBatch: @unchecked Sendable {
   let isForDefaultLog: Bool
   /// Whether each record goes to the partition of its key.
   let isKeyed: Bool
-  /// Whether the server is to refuse the batch unless its log is a queue.
+  /// Whether the server is to refuse the batch unless its log is a queue, or is indexed and checks the batch's ids.
   private(set) var needsQueue: Bool = false
   /// Where the field with the log's name ends.
   private let nameEnd: Int
@@ -22,6 +22,7 @@ package final class ProduceBatch: @unchecked Sendable {
 
   /// The offset that the first record must get; the server rejects the batch otherwise. nil for no check.
   package var expectedOffset: UInt64?
+  package var guards: [Guard] = []
 
   private static let logField: UInt32 = 8
   private static let recordsField: UInt32 = 9
@@ -91,7 +92,7 @@ package final class ProduceBatch: @unchecked Sendable {
   /// Size of the request up to the last record, without the fields that `complete` adds; nil before `complete`.
   private var recordsEnd: Int?
 
-  /// Adds the producer's id, the sequence number and the expected offset to the request. A retry must send the same
+  /// Adds the producer's id, the sequence number, the guards and the expected offset to the request. A retry must send the same
   /// bytes, so call this again only for a batch that is certainly not in the log.
   func complete(as producer: ProduceStream.Identity?, sequence: UInt64) {
     writer.truncate(to: recordsEnd ?? writer.count)
@@ -101,9 +102,22 @@ package final class ProduceBatch: @unchecked Sendable {
       writer.varint(11, UInt64(producer.epoch))
       writer.varint(12, sequence)
     }
+    for each in guards { writer.message(17, each.message) }
     guard let expectedOffset else { return }
     // Write the field even if it is 0: in a protobuf oneof, a missing field would mean "no expected offset".
     writer.varint(13, expectedOffset, always: true)
+  }
+
+  /// Two batches with the first and the second half of the records, and without conditions. They need no queue.
+  package func halves(partitioner: Partitioner?) throws -> [ProduceBatch] {
+    let records: [LogAPI.Record] = try ProduceRequest(serialized: writer.bytes()).records
+    return [0..<count / 2, count / 2..<count].map { places in
+      let half: ProduceBatch = ProduceBatch(log: log, partitioner: partitioner)
+      half.writer.messages(Self.recordsField, Array(records[places]))
+      (half.count, half.firstNumber) = (places.count, firstNumber + UInt64(places.lowerBound))
+      half.valueBytes = records[places].reduce(0) { $0 + UInt64($1.value.count) }
+      return half
+    }
   }
 
   /// Encodes headers as fields of a log.v1.Record.

@@ -46,6 +46,9 @@ public actor Producer {
   /// - Returns: a receipt that provides the record's offset after the acknowledgement.
   @discardableResult
   public func send(_ record: Record) async throws(DistlogError) -> Receipt {
+    guard !record.hasEventID else {
+      throw .invalidArgument("a Producer cannot check the id of an event: use produce")
+    }
     let record = addsTraceHeaders ? record.withTraceContext() : record
     // Check again after waiting, because other tasks may have used the capacity.
     do {

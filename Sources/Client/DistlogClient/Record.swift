@@ -36,6 +36,8 @@ public struct Record: Sendable, Equatable {
   public internal(set) var term: UInt64 = 0
   /// Whether only a queue may take the record.
   var needsQueue: Bool = false
+  /// Whether `asEvent` has given the record an id, which only single calls can check.
+  var hasEventID: Bool = false
 
   /// Creates a record to write.
   public init(

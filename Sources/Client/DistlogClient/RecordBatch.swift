@@ -24,6 +24,8 @@ public struct RecordBatch: Sendable {
   /// In a read of several logs: why it goes on without records of `log`, or of any logs if that is empty; see
   /// `ConsumeOptions.lost`. `lostRecords` is then 1 for an unknown number, or 0 if a deleted log was read to its end.
   public private(set) var gap: Gap?
+  /// With `ConsumeOptions.wantsGuard`: the guard for a write that depends on this batch and the earlier ones.
+  public internal(set) var `guard`: Guard?
   /// The number of partitions of the log's topic; may be 0 if it has only one.
   private(set) var partitions: UInt32 = 0
   /// Whether the server gets no new records at the moment.
@@ -56,6 +58,10 @@ public struct RecordBatch: Sendable {
       case .length(18): gap = Gap(rawValue: try reader.string(field: 18))
       case .varint(19): partitions = UInt32(truncatingIfNeeded: try reader.varint())
       case .length(20): openTransaction = try reader.string(field: 20)
+      case .length(22):
+        var seen: LogAPI.Guard?
+        try reader.message(into: &seen)
+        self.guard = seen.map { Guard($0) }
       case .varint(30): history = try reader.varint()
       default: try reader.skip(tag)
       }

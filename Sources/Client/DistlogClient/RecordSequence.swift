@@ -15,7 +15,10 @@ public struct RecordBatchSequence: AsyncSequence, Sendable {
     ) async throws(DistlogError) -> RecordBatch? {
       while let batch = try await session.next(isolation: actor) {
         // A position that has moved past the records of other logs is worth keeping, too.
-        if batch.count > 0 || batch.lostRecords > 0 || !batch.position.isEmpty { return batch }
+        if batch.count > 0 || batch.lostRecords > 0 || !batch.position.isEmpty || batch.guard != nil
+        {
+          return batch
+        }
       }
       return nil
     }

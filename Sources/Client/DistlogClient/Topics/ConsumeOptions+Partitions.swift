@@ -6,7 +6,8 @@ internal import LogAPI
 extension ConsumeOptions {
   /// Whether the read can be one of a whole topic, in which no offset has a meaning.
   var fitsWholeTopic: Bool {
-    switch start {
+    guard !isBackward, limit == nil, !wantsGuard else { return false }
+    return switch start {
     case .offset, .cursor: false
     case .earliest, .latest, .next, .tail, .time: logID == 0 && (stop == .never || stop == .end)
     }

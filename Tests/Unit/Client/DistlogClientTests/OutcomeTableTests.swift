@@ -35,7 +35,7 @@ import Testing
       .failedPrecondition,
       [
         "OFFSET_MISMATCH", "PRODUCER_FENCED", "SEQUENCE_GAP", "PRODUCER_UNKNOWN", "LOG_READ_ONLY",
-        "FEATURE_LEVEL",
+        "FEATURE_LEVEL", "GUARD_STALE", "NOT_INDEXED",
       ]
     ),
     (
@@ -46,6 +46,7 @@ import Testing
     ),
     (.unauthenticated, ["NO_CREDENTIALS", "TOKEN_EXPIRED", "TOKEN_INVALID"]),
     (.permissionDenied, ["ACL_DENIED"]),
+    (.aborted, ["CONFLICT"]),
   ]
 
   private static let cases: [Case] = {

@@ -1,0 +1,35 @@
+internal import LogAPI
+
+/// The condition of a write: its log has no record with one of these keys or tags at or after `offset`.
+///
+/// Prefer the guard of a `History`. It also knows which log was read, so a write fails with the reason GUARD_STALE if that log
+/// was restored or created again meanwhile.
+public struct Guard: Sendable, Equatable {
+  /// Without keys and tags, the guard is about the keys of the written records.
+  public var keys: [[UInt8]]
+  /// Values of the header `distlog-tag`.
+  public var tags: [[UInt8]]
+  /// 0 means that the keys and tags are new.
+  public let offset: UInt64
+  private var logID: UInt64 = 0
+  private var history: UInt64?
+
+  /// Creates a guard from a bare offset.
+  public init(keys: [String] = [], tags: [String] = [], unchangedSince offset: UInt64) {
+    self.keys = keys.map { Array($0.utf8) }
+    self.tags = tags.map { Array($0.utf8) }
+    self.offset = offset
+  }
+
+  init(_ message: LogAPI.Guard) {
+    (keys, tags, offset) = (message.keys, message.tags, message.offset)
+    (logID, history) = (message.logID, message.history)
+  }
+
+  var message: LogAPI.Guard {
+    var message: LogAPI.Guard = LogAPI.Guard()
+    (message.keys, message.tags, message.offset) = (keys, tags, offset)
+    (message.logID, message.history) = (logID, history)
+    return message
+  }
+}
