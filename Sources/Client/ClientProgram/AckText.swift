@@ -14,7 +14,7 @@ enum AckText {
         output.append(place == .unknown ? "-\t-\n" : "\(place.partition)\t\(place.offset)\n")
       }
     case .offsets:
-      for offset in acknowledgement.offsets { output.append("\(offset)\n") }
+      for offset in acknowledgement.recordOffsets { output.append("\(offset)\n") }
     case .json:
       var object = JSONObject()
       if acknowledgement.places.isEmpty {
@@ -23,6 +23,7 @@ enum AckText {
       } else {
         object.set("records", acknowledgement.places.map(json))
       }
+      if acknowledgement.idsExist { object.set("duplicate", true) }
       object.set("timestamp", time: acknowledgement.timestamp)
       object.set("term", acknowledgement.term)
       object.set(

@@ -31,7 +31,7 @@ package enum ArgumentRewriting {
   private static let counts: Set = [
     "-n", "--max", "--lag", "--batch", "--rate", "--max-in-flight", "--in-flight", "--clients",
     "--kills", "--days", "--before", "--expect-offset", "--records",
-    "--slots", "--max-attempts", "--concurrency", "--max-jobs", "--offset",
+    "--slots", "--max-attempts", "--concurrency", "--max-jobs", "--offset", "--unchanged-since",
   ]
   private static let paths: Set = [
     "--ca", "--tls-ca", "--cert", "--tls-cert", "--tls-key", "--token-file", "--file",

@@ -35,6 +35,7 @@ package final class ConsumeRun {
   private var summary = Summary()
   /// The name of the log that is read, unless there are several.
   private var log = LogName.default
+  private var isBackward: Bool = false
   /// The records in `buffer`, if the read has a cursor.
   private var printed: [CursorOutput.Printed] = []
   private var buffer = OutputBuffer(capacity: 512 << 10)
@@ -57,6 +58,8 @@ package final class ConsumeRun {
   package func run(_ options: ConsumeOptions) async throws {
     var failure: (any Error)?
     if !options.log.isEmpty { log = options.log }
+    isBackward = options.isBackward
+    if options.hasFilter, !options.readsSeveral, !isBackward { summary.unchangedSince = 0 }
     do {
       let check = Task { await warnBeyondEnd(options) }
       let watch = Task { if options.stop == .never { await watchForLeader() } }
@@ -198,6 +201,13 @@ package final class ConsumeRun {
       if keeper != nil { printed.append((record.offset, earlier + buffer.count)) }
       if batch.log.isEmpty { counted.lastOffset = record.offset }
       return !limits.isReached(by: counted)
+    }
+    if isBackward {
+      counted.unchangedSince = batch.guard?.offset
+    } else if counted.unchangedSince != nil {
+      let isWhole: Bool = counted.records - summary.records == batch.count
+      let seen: UInt64 = isWhole ? batch.nextOffset : counted.lastOffset.map { $0 + 1 } ?? 0
+      counted.unchangedSince = batch.log.isEmpty ? seen : nil
     }
     return counted
   }

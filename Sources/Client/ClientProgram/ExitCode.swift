@@ -7,6 +7,7 @@ package enum ExitCode: Int32, CaseIterable, Sendable {
   case unhealthy = 10
   case offsetOutOfRange = 11
   case precondition = 12
+  case conflict = 13
   case usage = 64
   case noServer = 69
   case internalError = 70
@@ -26,6 +27,8 @@ package enum ExitCode: Int32, CaseIterable, Sendable {
     case .offsetOutOfRange:
       "the offset is out of range, or its record was deleted; `get`: the key has no value"
     case .precondition: "a precondition failed, such as --expect-offset"
+    case .conflict:
+      "a conflict: the guard's key or tag has a newer record, or an id belongs to another write"
     case .usage: "wrong usage: an unknown flag or an invalid value"
     case .noServer: "no server could be reached"
     case .internalError: "a bug in the server or in this program"

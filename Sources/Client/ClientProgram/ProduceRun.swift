@@ -25,8 +25,11 @@ package final class ProduceRun {
   /// Whether blank lines were left out, so that records and lines have different numbers.
   private var hasSkippedLines: Bool = false
   private var isOutputClosed = false
-  /// Whether no batch is sent before the input's end, because a second record must fail the run.
+  /// Whether no batch is sent before the input's end, because a second record must fail the run, or a guard covers all.
   private var awaitsEnd: Bool
+  /// Whether a record so far has an id, and whether one has none.
+  private var hasIDs: Bool
+  private var lacksIDs: Bool = false
   private let began = ContinuousClock.now
 
   package init(
@@ -38,7 +41,8 @@ package final class ProduceRun {
     self.output = output
     self.notes = notes
     self.interrupt = interrupt
-    awaitsEnd = settings.job.id != nil
+    awaitsEnd = settings.job.id != nil || !settings.guards.isEmpty
+    hasIDs = settings.hasID
     encoding = LineEncoding(settings.encoding)
     defaultKey = settings.key ?? []
     bell = try Bell()
@@ -51,7 +55,7 @@ package final class ProduceRun {
   /// Sends each value as a record. Without values, sends the records of the files, where "-" is standard input.
   package func run(values: [String], files: [String]) async throws {
     let stream = try await client.produceStream(
-      maxInFlight: settings.maxInFlight, isIdempotent: settings.isIdempotent)
+      maxInFlight: settings.maxInFlight, isIdempotent: settings.isIdempotent && !needsCalls)
     interrupt.handle { [bell] in bell.ring() }
     stream.onFailure { [bell] in bell.ring() }
     var failure: (any Error)?
@@ -67,7 +71,8 @@ package final class ProduceRun {
         }
         for value in values where !interrupt.isRaised { try await send(value: value, to: stream) }
       }
-      awaitsEnd = false
+      // A part of a guarded write must not be stored.
+      awaitsEnd = interrupt.isRaised && !settings.guards.isEmpty
       try await submit(to: stream)
     } catch {
       failure = error
@@ -189,6 +194,9 @@ package final class ProduceRun {
     batch.count >= settings.maxRecords || batch.bytes >= ProduceSettings.batchBytes
   }
 
+  /// Streams refuse guards, and ids for an indexed log.
+  private var needsCalls: Bool { hasIDs || !settings.guards.isEmpty }
+
   private var lingerLeft: Duration { settings.linger - (ContinuousClock.now - batchBegan) }
 
   private func append(
@@ -196,10 +204,13 @@ package final class ProduceRun {
   ) throws(ProgramFailure) {
     guard settings.job.id == nil || nextNumber == 1 else {
       throw .usage(
-        "--id names one job, but there are several records, and the queue would drop all but the first",
+        "--id names one job or event, but there are several records",
         hint:
-          "use --frame whole for one job of several lines, or --frame json with an \"id\" in each line"
+          "use --frame whole for one record of several lines, or --frame json with an \"id\" in each line"
       )
+    }
+    if awaitsEnd, batch.count >= ProduceBatch.maxRecords || batch.bytes > ProduceBatch.maxBytes {
+      throw .usage("a guarded write is one request, of at most 10,000 records and 4 MiB")
     }
     if batch.isEmpty {
       if !settings.job.isEmpty { batch.requireQueue() }
@@ -230,6 +241,7 @@ package final class ProduceRun {
       if record.key.isEmpty, !record.hasEmptyKey { record.key = defaultKey }
       if record.timestamp == 0 { record.timestamp = settings.timestamp }
       record.headers += settings.headers
+      if record.eventID == nil { lacksIDs = true } else { hasIDs = true }
       batch.append(record)
     } catch {
       throw ProgramFailure(
@@ -244,17 +256,51 @@ package final class ProduceRun {
   private func submit(to stream: ProduceStream) async throws {
     guard !batch.isEmpty, !awaitsEnd else { return }
     let full = batch
-    if let first = settings.expectedOffset { full.expectedOffset = first + full.firstNumber - 1 }
     let size = min(full.bytes + 4096, ProduceSettings.batchBytes + (16 << 10))
     batch = ProduceBatch(log: settings.log, partitioner: settings.partitioner, capacity: size)
-    let handedOver = ContinuousClock.now
-    let ringsBell = settings.ackOutput != .none
-    try await stream.submit(full) { [tally, bell] result in
-      tally.completed(full, result, after: .now - handedOver)
-      if ringsBell { bell.ring() }
+    if needsCalls {
+      try await stream.finish()
+      try await call(with: full)
+    } else {
+      setConditions(of: full)
+      let handedOver = ContinuousClock.now
+      let ringsBell = settings.ackOutput != .none
+      try await stream.submit(full) { [tally, bell] result in
+        tally.completed(full, result, after: .now - handedOver)
+        if ringsBell { bell.ring() }
+      }
     }
     try printAcknowledgements()
     showProgress()
+  }
+
+  private func setConditions(of batch: ProduceBatch) {
+    batch.expectedOffset = settings.expectedOffset.map { $0 + batch.firstNumber - 1 }
+    batch.guards = settings.guards
+  }
+
+  /// Sends a batch as a single call.
+  ///
+  /// An indexed log judges a request as a whole: new ids beside existing ones are a conflict, and a duplicate includes its records
+  /// without ids. Without a guard, only chance has put the records together. Such a batch is therefore split, until each record
+  /// has the outcome that it would have alone.
+  private func call(with batch: ProduceBatch) async throws {
+    setConditions(of: batch)
+    let maySplit: Bool = settings.guards.isEmpty && batch.count > 1
+    let sent: ContinuousClock.Instant = .now
+    do throws(DistlogError) {
+      let written: Acknowledgement = try await client.write(
+        batch, isIdempotent: settings.isIdempotent)
+      guard maySplit, written.idsExist, lacksIDs else {
+        return tally.completed(batch, .success(written), after: .now - sent)
+      }
+    } catch {
+      guard maySplit, error.reason == .conflict else {
+        tally.completed(batch, .failure(error), after: .now - sent)
+        throw error
+      }
+    }
+    for half in try batch.halves(partitioner: settings.partitioner) { try await call(with: half) }
   }
 
   private func pace(_ stream: ProduceStream) async throws {
@@ -298,6 +344,7 @@ package final class ProduceRun {
     var summary = Summary()
     summary.records = counts.records
     summary.bytes = counts.bytes
+    summary.duplicates = counts.duplicates
     summary.elapsed = .now - began
     if counts.latency.count > 0 { summary.latency99 = .nanoseconds(counts.latency.quantile(0.99)) }
     summary.firstOffset = counts.firstOffset
@@ -351,7 +398,7 @@ extension ProduceRun {
     if let failed = counts.failed {
       let first = failed.batch.firstNumber
       let last = first + UInt64(failed.batch.count) - 1
-      if failed.error.code == "INVALID_ARGUMENT" {
+      if failed.error.code == "INVALID_ARGUMENT" || failed.error.metadata["term"] == "id" {
         failure.message = subject(failed.batch, failed.error, first, last) + failure.message
       }
       if failed.error.isOutcomeUnknown {

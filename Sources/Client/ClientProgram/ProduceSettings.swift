@@ -33,6 +33,8 @@ package struct ProduceSettings: Sendable {
   package var isIdempotent = true
   /// The offset that the first record must get; the others must follow without gaps. nil for no check.
   package var expectedOffset: UInt64?
+  /// With a guard, the whole input is one request.
+  package var guards: [Guard] = []
   package var ackOutput = AckOutput.none
   /// Whether to print the summary as a JSON object on standard output instead of standard error.
   package var printsResult = false
@@ -45,6 +47,9 @@ package struct ProduceSettings: Sendable {
   package static let maxRequestBytes = ProduceBatch.maxBytes
 
   package init() {}
+
+  /// Whether the flags give every record an id.
+  var hasID: Bool { job.id != nil || Record(value: [], headers: headers).eventID != nil }
 
   var tombstone: Record {
     var record: Record = Record.tombstone(key: key ?? [])

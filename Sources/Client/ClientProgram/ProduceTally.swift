@@ -8,6 +8,7 @@ package final class ProduceTally: Sendable {
   package struct Counts: Sendable {
     package var records: UInt64 = 0
     package var bytes: UInt64 = 0
+    package var duplicates: UInt64 = 0
     package var firstOffset: UInt64?
     package var lastOffset: UInt64?
     package var latency = LatencyHistogram()
@@ -46,6 +47,7 @@ package final class ProduceTally: Sendable {
       case .success(let acknowledgement):
         state.counts.records += UInt64(batch.count)
         state.counts.bytes += batch.valueBytes
+        if acknowledgement.idsExist { state.counts.duplicates += UInt64(batch.count) }
         if acknowledgement.places.isEmpty {
           state.counts.firstOffset = state.counts.firstOffset ?? acknowledgement.offsets.lowerBound
           state.counts.lastOffset = acknowledgement.offsets.upperBound

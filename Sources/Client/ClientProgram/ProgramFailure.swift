@@ -135,6 +135,7 @@ extension ExitCode {
     case "PERMISSION_DENIED", "UNAUTHENTICATED": .permissionDenied
     // Not a temporary failure: a server belongs to another cluster, and a retry could write to that one.
     case "UNAVAILABLE" where reason == .clusterMismatch: .configuration
+    case "ABORTED" where reason == .conflict: .conflict
     case "UNAVAILABLE", "DEADLINE_EXCEEDED", "ABORTED": .temporary
     case "RESOURCE_EXHAUSTED":
       [.messageTooLarge, .tooManyKeys].contains(ErrorReason(reason)) ? .failure : .temporary

@@ -16,6 +16,10 @@ package struct Summary: Sendable {
   package var lostRecords: UInt64 = 0
   /// Number of records that `consume --group` has given up.
   package var deadLetters: UInt64 = 0
+  /// How many of the records `produce` has not written, because their ids exist.
+  package var duplicates: UInt64 = 0
+  /// The offset up to which a filtered `consume` has looked, for `produce --unchanged-since`.
+  package var unchangedSince: UInt64?
 
   package init() {}
 
@@ -29,6 +33,8 @@ package struct Summary: Sendable {
     if let lastOffset { parts.append("last offset \(lastOffset)") }
     if lostRecords > 0 { parts.append("\(DecimalText.grouped(lostRecords)) lost") }
     if deadLetters > 0 { parts.append("\(DecimalText.grouped(deadLetters)) given up") }
+    if duplicates > 0 { parts.append("\(DecimalText.grouped(duplicates)) already stored") }
+    if let unchangedSince { parts.append("unchanged since \(unchangedSince)") }
     return parts.joined(separator: ", ")
   }
 
@@ -47,6 +53,8 @@ package struct Summary: Sendable {
     if let latency99 { summary.set("p99Milliseconds", latency99.inSeconds * 1e3) }
     if lostRecords > 0 { summary.set("lostRecords", lostRecords) }
     if deadLetters > 0 { summary.set("deadLetters", deadLetters) }
+    if duplicates > 0 { summary.set("duplicates", duplicates) }
+    if let unchangedSince { summary.set("unchangedSince", unchangedSince) }
     return summary
   }
 }

@@ -14,12 +14,16 @@ struct ConsumeCommand: Verb {
         distlog-client consume --cursor billing --follow | ./billing
         distlog-client consume payments@2 --from 100
         distlog-client consume orders --group billing --follow --exec ./bill
+        distlog-client consume accounts --key-filter alice --backward -n 3
 
       Stops at the end of the log, unless you give --follow or --from latest. With --to OFFSET or --to @TIME, waits for \
       records that are not written yet. With --cursor, the cluster remembers what was printed, and the next run continues there; \
       --from then applies to the first run only. A record counts as processed when it has left the pipe; if the \
       program that has read it may still fail, or if several workers share the log, use --group with --exec. To copy binary records unchanged, use --frame length with both `consume` and \
       `produce`.
+
+      With --key-filter or --tag-filter, the summary on standard error ends with the offset for `produce --unchanged-since`; \
+      -o json calls it `unchangedSince`. An indexed log finds such records without a scan.
       """)
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
@@ -39,6 +43,9 @@ struct ConsumeCommand: Verb {
 
   @Flag(name: .shortAndLong, help: "Print new records as they are written.")
   var follow = false
+
+  @Flag(help: "Print the same records, but the newest first.")
+  var backward: Bool = false
 
   @Option(
     help: ArgumentHelp("Continue at this cursor, and commit what is printed.", valueName: "name"),
@@ -61,9 +68,12 @@ struct ConsumeCommand: Verb {
     guard cursor != nil || commitEvery == nil else {
       throw ValidationError("--commit-every needs --cursor.")
     }
+    guard !backward || !follow && from != .next && cursor == nil && membership.group == nil else {
+      throw ValidationError("--backward excludes --follow, --from latest, --cursor and --group.")
+    }
     guard membership.group != nil else { return }
-    guard cursor == nil, to == nil || to == .end, reading.keyFilter == nil else {
-      throw ValidationError("--group excludes --cursor, --to and --key-filter.")
+    guard cursor == nil, to == nil || to == .end, !reading.hasFilter else {
+      throw ValidationError("--group excludes --cursor, --to, --key-filter and --tag-filter.")
     }
     try membership.validate(with: reading)
   }
@@ -76,7 +86,8 @@ struct ConsumeCommand: Verb {
     }
     try await reading.run(
       from: from ?? .earliest, to: follows ? nil : to ?? .end, context,
-      cursor: cursor.map { ($0, commitEvery?.interval ?? .time(.seconds(1))) })
+      cursor: cursor.map { ($0, commitEvery?.interval ?? .time(.seconds(1))) }, isBackward: backward
+    )
   }
 }
 

@@ -20,14 +20,18 @@ struct ProduceCommand: Verb {
         distlog-client produce --log payments --partitioner murmur2 --key-sep : alice:12 bob:7
         distlog-client produce --log prices --key apple --tombstone
         distlog-client produce --log emails --id welcome-17 --delay 10m '{"user":17}'
+        distlog-client produce --log accounts --key alice --unchanged-since 0 --id open-alice '{"opened":true}'
 
       --frame sets the input format. lines: one record per line, including empty lines. nul: records end with a zero \
       byte. length: a 4-byte big-endian length before each record, for binary data. json: one object per line, as \
       `consume --frame json` or HTTP's ?view=ndjson prints it. Lines of your own, such as {"key":"ada","value":"paid"}, \
       need --encoding. whole: one record per file.
 
-      --id, --delay and --at need a queue; see `help queue`. A JSON line can have its own "id", "delay" (seconds, or as in \
-      "10m") or "at".
+      --delay and --at need a queue; see `help queue`. --id needs a queue or an indexed log. A JSON line can have its own \
+      "id", "delay" (seconds, or as in "10m") or "at".
+
+      --unchanged-since needs an indexed log. It writes the whole input or nothing, and exits with 13 after a conflict. \
+      `consume --key-filter` reports the offset to give.
 
       Records are written in order; after a failure, no later record is written. -o json prints the result on standard \
       output, with `offset` and `lastOffset`.
@@ -86,9 +90,30 @@ struct ProduceCommand: Verb {
   var timestamp: TimePoint?
 
   @Option(
-    help: "The id of a single job. The queue drops the job if it knows an earlier one with this id."
+    help: "The id of a single job or event. A queue or an indexed log drops a repeat of it."
   )
   var id: String?
+
+  @Option(
+    help: ArgumentHelp(
+      "A tag for every record, which filters and guards can name. Repeatable.", valueName: "text"))
+  var tag: [String] = []
+
+  @Option(
+    help: ArgumentHelp(
+      "Write only if the records' keys have no record at or after this offset; 0 means that they are new.",
+      valueName: "offset"))
+  var unchangedSince: UInt64?
+
+  @Option(
+    help: ArgumentHelp(
+      "A key for --unchanged-since, instead of the records' keys. Repeatable.", valueName: "key"))
+  var guardKey: [String] = []
+
+  @Option(
+    help: ArgumentHelp(
+      "A tag for --unchanged-since, instead of the records' keys. Repeatable.", valueName: "tag"))
+  var guardTag: [String] = []
 
   @Option(
     help: ArgumentHelp("The jobs are due this long after their write.", valueName: "duration"))
@@ -175,6 +200,12 @@ struct ProduceCommand: Verb {
       }
     }
     guard id != "" else { throw ValidationError("--id must not be empty.") }
+    guard !(tag + guardKey + guardTag).contains("") else {
+      throw ValidationError("--tag, --guard-key and --guard-tag must not be empty.")
+    }
+    guard unchangedSince != nil || guardKey.isEmpty && guardTag.isEmpty else {
+      throw ValidationError("--guard-key and --guard-tag need --unchanged-since.")
+    }
     guard delay == nil || at == nil else {
       throw ValidationError("Give --delay or --at, not both.")
     }
@@ -242,7 +273,10 @@ struct ProduceCommand: Verb {
     settings.key = recordKey.map { Array($0.utf8) }
     settings.isTombstone = tombstone
     settings.keySeparator = keySep?.bytes ?? []
-    settings.headers = header.map(\.header)
+    settings.headers = header.map(\.header) + tag.map { .init(tag: $0) }
+    if let unchangedSince {
+      settings.guards = [.init(keys: guardKey, tags: guardTag, unchangedSince: unchangedSince)]
+    }
     settings.timestamp = timestamp?.resolved(now: WallClock.now) ?? 0
     settings.job = try job()
     settings.maxRecords = batch

@@ -54,8 +54,17 @@ struct ReadingOptions: ParsableArguments {
     help: "What to do if records are missed: deleted ones, or the newest if there is no leader.")
   var onLost: OnLost = .fail
 
-  @Option(help: ArgumentHelp("Print only records with exactly this key.", valueName: "key"))
-  var keyFilter: String?
+  @Option(
+    help: ArgumentHelp("Print only records with exactly this key. Repeatable.", valueName: "key"))
+  var keyFilter: [String] = []
+
+  @Option(
+    help: ArgumentHelp(
+      "Print only records with this tag, or with a key of --key-filter. Repeatable.",
+      valueName: "tag"))
+  var tagFilter: [String] = []
+
+  var hasFilter: Bool { !keyFilter.isEmpty || !tagFilter.isEmpty }
 
   enum OnLost: String, CaseIterable, ExpressibleByArgument {
     case fail
@@ -67,13 +76,14 @@ struct ReadingOptions: ParsableArguments {
       throw ValidationError("Name the logs once: as arguments or with --log.")
     }
     _ = try RecordWriter.chosen(frame, format)
-    if let keyFilter, keyFilter.isEmpty { throw ValidationError("--key-filter must not be empty.") }
+    if keyFilter.contains("") { throw ValidationError("--key-filter must not be empty.") }
+    if tagFilter.contains("") { throw ValidationError("--tag-filter must not be empty.") }
   }
 
   @MainActor
   func run(
     from start: StartPosition, to stop: StopPosition?, _ context: VerbContext,
-    cursor: (name: String, interval: CursorKeeper.Interval)? = nil
+    cursor: (name: String, interval: CursorKeeper.Interval)? = nil, isBackward: Bool = false
   ) async throws {
     var options = ConsumeOptions()
     options.logs = try several(context)
@@ -92,7 +102,17 @@ struct ReadingOptions: ParsableArguments {
     options.stop = stop?.resolved(now: WallClock.now) ?? .never
     options.lost = onLost == .skip ? .skip : .fail
     options.isLinearizable = linearizable
-    options.key = Array((keyFilter ?? "").utf8)
+    // Servers of 1.5 know a single key.
+    options.key = Array((keyFilter.first ?? "").utf8)
+    options.keys = keyFilter.dropFirst().map { Array($0.utf8) }
+    options.tags = tagFilter.map { Array($0.utf8) }
+    if isBackward {
+      guard !options.readsSeveral else {
+        throw ProgramFailure.usage("--backward reads a single log")
+      }
+      (options.isBackward, options.limit) = (true, number)
+      options.wantsGuard = hasFilter && onLost == .fail
+    }
     if let number { options.maxRecords = UInt32(clamping: min(number, 10_000)) }
     var limits = ConsumeRun.Limits()
     limits.records = number
@@ -144,8 +164,8 @@ struct ReadingOptions: ParsableArguments {
       throw refuse("a read starts at earliest, latest or a time: each log has offsets of its own")
     }
     guard stop == nil || stop == .end else { throw refuse("--to can only be end") }
-    guard !hasCursor, keyFilter == nil else {
-      throw refuse("there is no --cursor and no --key-filter")
+    guard !hasCursor, !hasFilter else {
+      throw refuse("there is no --cursor, no --key-filter and no --tag-filter")
     }
   }
 

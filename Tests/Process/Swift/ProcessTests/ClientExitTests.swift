@@ -50,7 +50,7 @@ extension RealProcesses {
         try Subprocess.check([try Programs.path("distlog-client"), "exit-codes"])
       }
       let codes = list.split(separator: "\n").compactMap { Int($0.split(separator: " ")[0]) }
-      #expect(codes == [0, 1, 10, 11, 12, 64, 69, 70, 74, 75, 76, 77, 78, 130])
+      #expect(codes == [0, 1, 10, 11, 12, 13, 64, 69, 70, 74, 75, 76, 77, 78, 130])
     }
 
     @Test func `errors are JSON on standard error if results are JSON`() async throws {
