@@ -1,4 +1,4 @@
-"""The marked commands of docs/install.md and of the guide work, as do the Python workers of the README and docs/queues.md."""
+"""The commands of install.md, events.md and the guide work, as do the Python workers of the README and queues.md."""
 
 # test:
 
@@ -7,7 +7,7 @@ import shlex
 import sys
 
 from harness import checks, clusters, servers
-from harness.checks import true
+from harness.checks import equal, true
 from harness.operations import manual
 
 check = checks.Checks()
@@ -20,13 +20,17 @@ def marked(page, needed):
     return commands
 
 
-def python_worker(page: str) -> str:
-    """A command that starts the page's first Python block. Its `send` writes to the log "sent", and its delays are short."""
+def python_block(page: str, prelude: str) -> str:
+    """A command that runs the page's first Python block, with short delays."""
     blocks = manual.BLOCK.findall((servers.REPOSITORY / page).read_text())
     code = next(text for _, language, text in blocks if language == "python").replace("delay=600", "delay=0.1")
-    code = f"import distlog\ndef send(value): distlog.Client().produce(value, log='sent')\n{code}"
     library = servers.REPOSITORY / "Sources/Client/Python"
-    return shlex.join(["env", f"PYTHONPATH={library}", sys.executable, "-c", code]) + " & worker=$!"
+    return shlex.join(["env", f"PYTHONPATH={library}", sys.executable, "-c", f"import distlog\n{prelude}\n{code}"])
+
+
+def python_worker(page: str) -> str:
+    """Its `send` writes to the log "sent"."""
+    return python_block(page, "def send(value): distlog.Client().produce(value, log='sent')") + " & worker=$!"
 
 
 @check
@@ -49,6 +53,19 @@ def a_development_cluster_stores_a_record(folder):
         printed = terminal.run(commands)
     for text in "\nhello\n", "the same on 3 servers":
         true(text in printed, f"{text!r} is not in {printed}")
+
+
+@check
+def the_page_about_events_prints_what_it_shows(folder):
+    with manual.dev(folder, ".build/debug/distlogd dev --nodes 1") as welcome, manual.Terminal(folder) as terminal:
+        terminal.run("source distlog-dev/context.sh")
+        server = re.search(r"https://[\w.]+:\d+", welcome)[0]
+        for step in manual.steps("docs/events.md"):
+            printed = terminal.run(step.commands.replace("https://127.0.0.1:8501", server))
+            if step.output:
+                step.compare(printed, {"figures": ".*"})
+        terminal.run(python_block("docs/events.md", "client = distlog.Client()"))
+        equal(terminal.run("distlog-client cat accounts --tag-filter vip 2> /dev/null"), "opened\nevent 3\n")
 
 
 @check
