@@ -32,6 +32,12 @@ def program(name):
     return str(path)
 
 
+def cpu_seconds(pid):
+    """CPU time of all threads of a process, including those that have ended."""
+    clock = (~pid << 3) | 2  # what clock_getcpuclockid(3) gives for a process
+    return time.clock_gettime_ns(clock) / 1e9
+
+
 def is_measuring():
     """Whether this script needs real time: a benchmark, or a trial of a deployment."""
     script = pathlib.Path(sys.argv[0]).resolve()
@@ -212,9 +218,7 @@ class Server:
     # Counters of the kernel
 
     def cpu_seconds(self):
-        """CPU time of all threads, including those that have ended."""
-        clock = (~self.pid << 3) | 2  # what clock_getcpuclockid(3) gives for a process
-        return time.clock_gettime_ns(clock) / 1e9
+        return cpu_seconds(self.pid)
 
     def await_sleep(self):
         """Waits until no thread has work."""
