@@ -247,6 +247,32 @@ package enum Mutant: String, CaseIterable, Codable, Sendable {
   case guardOutlivesLog
   /// Breaks rule 63: a write is a duplicate if its ids exist with other values.
   case duplicateIgnoresValues
+  /// Breaks rule 63: a guard holds after a restore.
+  case guardOutlivesHistory
+  /// Breaks rule 63: a guard holds although its offset is past the log's end.
+  case guardPassesEnd
+  /// Breaks rule 63: a verdict ignores the records of open transactions.
+  case verdictIgnoresOpenRecords
+  /// Breaks rule 63: a conflict rests on a record of an open transaction.
+  case conflictOnOpenRecord
+  /// Breaks rule 63: a producer's repeated request is judged by its guards and ids.
+  case repeatIsGuarded
+  /// Breaks rule 63: the leader does not compare a write's ids with the records that it has appended since the verdict.
+  case idsIgnoreRecentTerms
+  /// Breaks rule 63: guards are searched before ids, so a repeated write conflicts with itself.
+  case guardsBeforeIDs
+  /// Breaks rule 63: what the index has not reached counts as absent.
+  case unindexedCountsAsAbsent
+  /// Breaks rule 39: the holds of cursors end although the disks have space.
+  case holdsEndEarly
+  /// Breaks rule 39: the holds of cursors outlast full disks.
+  case holdsNeverEnd
+  /// Breaks rule 39: active consumers lose their hold together with idle ones.
+  case allHoldsEndAtOnce
+  /// Breaks rule 39: a follower that cannot catch up for lack of space counts for a majority.
+  case reliesOnFullFollower
+  /// Breaks rule 39: a deletion waits for a follower that cannot catch up.
+  case deletionAwaitsFullFollower
   /// Breaks the queues' invariant 1: a new leader looks for plain jobs only among those that are written later.
   case newLeaderSkipsJobs
   /// Breaks the queues' invariant 2: the outputs of a job that the worker has lost are stored.

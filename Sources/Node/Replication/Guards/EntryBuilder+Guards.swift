@@ -32,16 +32,15 @@ extension EntryBuilder {
       collect(requests, targets, into: &checked) ?? refusal(ofVerdicts: checked)
     guard let refusal else { return nil }
     switch refusal.kind {
-    case .duplicate:
-      return requests.map { request in
-        let offsets: [UInt64] = request.check?.verdict.offsets ?? []
-        return .guarded(GuardRefusal(.duplicate, of: request.log ?? "default", offsets))
-      }
     case .searchAgain, .keyConflict, .tagConflict, .idConflict: break
     // These rest on the state of the log, which a server that no longer leads may not know.
     default: ensureEntry()
     }
-    return requests.map { _ in .guarded(refusal) }
+    return requests.map { request in
+      guard refusal.kind == .duplicate else { return .guarded(refusal) }
+      let offsets: [UInt64] = request.check?.verdict.offsets ?? []
+      return .guarded(GuardRefusal(.duplicate, of: request.log ?? "default", offsets))
+    }
   }
 
   @inline(never)
@@ -102,7 +101,8 @@ extension EntryBuilder {
       for request in all { if let found = refusal(request) { return found } }
       return nil
     }
-    return first { finding(of: $0, ofIDs: true) } ?? first(refusal(ofOrigins:))
+    return first(refusal(ofWitnesses:)) ?? first { finding(of: $0, ofIDs: true) } ?? first(
+      refusal(ofOrigins:))
       ?? first { finding(of: $0, ofIDs: false) } ?? first(refusal(ofAge:))
       ?? first(refusal(ofRemovals:))
   }
@@ -117,20 +117,28 @@ extension EntryBuilder {
     case (.tag, false): kind = .tagConflict
     default: return nil
     }
-    // A record counts only while it exists.
+    return request.refusal(kind, request.verdict.witnesses)
+  }
+
+  /// A record counts only while it exists.
+  private func refusal(ofWitnesses request: Checked) -> GuardRefusal? {
     let isGone: Bool = request.verdict.witnesses.contains {
       !request.offsets.contains($0) || request.removed.contains($0)
     }
-    return isGone ? outdated(request.name) : request.refusal(kind, request.verdict.witnesses)
+    return isGone ? outdated(request.name) : nil
   }
 
   private func refusal(ofOrigins request: Checked) -> GuardRefusal? {
     for origin in request.verdict.guards {
-      if origin.history ?? history != history { return request.refusal(.restored) }
+      if origin.history ?? history != history, !Mutant.guardOutlivesHistory.isOn {
+        return request.refusal(.restored)
+      }
       if origin.log != 0, origin.log != request.id, !Mutant.guardOutlivesLog.isOn {
         return request.refusal(.recreated)
       }
-      if case let offsets = request.offsets, origin.offset > offsets.upperBound {
+      if case let offsets = request.offsets, origin.offset > offsets.upperBound,
+        !Mutant.guardPassesEnd.isOn
+      {
         return request.refusal(.beyondEnd, [origin.offset, offsets.lowerBound, offsets.upperBound])
       }
     }
@@ -148,7 +156,8 @@ extension EntryBuilder {
     let isStale: Bool = request.verdict.guards.contains { origin in
       (origin.offset > 0 || origin.log != 0)
         && (origin.offset < request.offsets.lowerBound
-          || request.removed.overlaps(origin.offset..<request.offsets.upperBound))
+          || request.removed.overlaps(
+            origin.offset..<max(origin.offset, request.offsets.upperBound)))
     }
     return isStale && !Mutant.guardOutlivesRemoval.isOn ? request.refusal(.removed) : nil
   }
