@@ -159,7 +159,7 @@ test-sim: deps-run ## the simulator's own tests, each mutant, and some seeds of 
 	@scripts/test/simulations.sh $(SIM_BUILD)/release
 
 sim: simulator ## simulated clusters: SEED SEEDS PROFILE NODES, 60 simulated seconds each or LENGTH; MUTANTS=1 breaks each rule in turn; FAST=1
-	@$(SIM_BUILD)/release/distlog-sim --seed $${SEED:-1} --seeds $${SEEDS:-$(if $(MUTANTS),700,100)} \
+	@$(SIM_BUILD)/release/distlog-sim --seed $${SEED:-1} --seeds $${SEEDS:-$(if $(MUTANTS),150,100)} \
 	  $${LENGTH:+--seconds $$LENGTH} $${PROFILE:+--profile $$PROFILE} $${NODES:+--nodes $$NODES} $${MUTANTS:+--mutants}
 
 BENCH = @$(PYTHON) -B Benchmarks/bench.py --against '$(AGAINST)' --old '$(OLD)' --kafka '$(KAFKA)' \

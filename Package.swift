@@ -100,7 +100,9 @@ let node: [Target] = [
   layer(
     "Node", "Maintenance",
     uses: "Protobuf", "Mutants", "Raft", "DiskPlanner", "ClusterProtocol", "CommitLog", "LogState"),
-  layer("Node", "Indexing", uses: "Protobuf", "Terms", "CommitLog", "LogState", "Maintenance"),
+  layer(
+    "Node", "Indexing",
+    uses: "Protobuf", "Terms", "Mutants", "CommitLog", "LogState", "Maintenance"),
   layer(
     "Node", "Replication",
     uses: "Protobuf", "GRPCWire", "JSON", "Jobs", "Terms", "Mutants", "Raft", "DiskPlanner",

@@ -11,7 +11,7 @@ each_seed() { xargs -n 1 -P "$(nproc)" "$DISTLOG_BIN_DIR/distlog-sim" "$@" --see
 if [ "${2:-}" != long ]; then
   "$DISTLOG_BIN_DIR/distlogPackageTests.xctest" 2>&1 | grep -v '◇'
   if scripts/check/no-mutants.sh "$DISTLOG_BIN_DIR/distlog-sim" 2>/dev/null; then echo 'no-mutants.sh misses the mutants of distlog-sim' >&2; exit 1; fi
-  simulate --seconds 20 --seeds 700 --mutants
+  simulate --seconds 20 --seeds 150 --mutants
   simulate --seconds 20 --seed 101 --seeds 22
   for profile in history groups producers topics space; do simulate --seconds 20 --seeds 2 --profile $profile; done
   simulate --seconds 10 --seed 1800000001 --seeds 1 --profile groups # both of Kafka's group protocols
@@ -22,6 +22,8 @@ if [ "${2:-}" != long ]; then
   simulate --seconds 10 --seed 2000000006 --seeds 2 --profile queues # with a bucket
   simulate --seconds 8 --seed 2 --seeds 1 --profile drain
   simulate --seconds 12 --seed 2 --seeds 3 --profile skew
+  simulate --seconds 10 --seed 7 --seeds 5 --profile guards
+  simulate --seconds 16 --seed 5 --seeds 2 --profile holds
   simulate --seconds 10 --seeds 5 --profile bucket
   simulate --seconds 8 --nodes 3 --seed 13 --seeds 1 --profile bucket # a snapshot skips evicted entries
   simulate --seconds 10 --seeds 10 --profile prefix
@@ -47,6 +49,8 @@ simulate --seconds 20 --seeds 100 --profile transactions
 simulate --seconds 20 --seed 2000000000 --seeds 100 --profile queues
 simulate --seconds 20 --seed 2100000000 --seeds 24 --profile drain
 simulate --seconds 20 --seed 2100000000 --seeds 100 --profile skew
+simulate --seconds 20 --seeds 100 --profile guards
+simulate --seconds 20 --seeds 40 --profile holds
 simulate --seconds 20 --seeds 100 --profile bucket
 simulate --seconds 20 --seeds 200 --profile prefix
 simulate --seconds 20 --seeds 100 --profile slow

@@ -1,4 +1,5 @@
 package import CommitLog
+import Mutants
 package import Terms
 
 /// Finds the records of a log that have one of some terms, forward or backward, in bounded steps.
@@ -86,6 +87,7 @@ package struct TermSearch: Sendable {
     let grows: Bool = try grow(index, in: log, indexes, reader, reach: reach)
     let end: UInt64 = min(max(index.end, unsearched.lowerBound), unsearched.upperBound)
     if isBackward ? end < unsearched.upperBound : end == unsearched.lowerBound {
+      if Mutant.unindexedCountsAsAbsent.isOn { pass(end..<unsearched.upperBound) }
       return grows ? nil : end..<unsearched.upperBound
     }
     let most: StepSize = StepSize(reach)

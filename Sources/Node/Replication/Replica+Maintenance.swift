@@ -2,6 +2,7 @@ import ClusterProtocol
 import CommitLog
 import LogState
 package import Maintenance
+import Mutants
 package import Raft
 
 /// Passes events and facts to `MaintenanceScheduler`, and carries out its steps.
@@ -34,6 +35,8 @@ extension Replica {
     facts.awaitsRetention = sharedRetention.awaitsReport(
       among: latest.members, level: latest.featureLevel, at: now)
     facts.bytesToRelease = facts.retention.retainsWhenFull ? 0 : space.bytesToRelease(at: now)
+    if Mutant.holdsEndEarly.isOn { facts.bytesToRelease = 1 }
+    if Mutant.holdsNeverEnd.isOn { facts.bytesToRelease = 0 }
     // At most each second record begins a run.
     facts.recordsToCompact = most(upTo: settings.maintenance.compaction.stepRecords) {
       .removal(runs: ($0 + 1) / 2)

@@ -29,6 +29,7 @@ struct EventQueue {
     case queues
     case keyedLogs
     case guards
+    case holds
     case transactions
     case bucketTick
     indirect case bucket(node: Int, incarnation: Int, SimulatedBucket.Event)

@@ -5,7 +5,8 @@ extension Mutant {
     [
       .packsByUncommitted, .packsBeyondApplied, .fetchedCountsAsCurrent, .snapshotBeforeFetch,
       .incompleteCountsAsUp,
-    ].contains(self) || profile == .space || profile.hasQueues || profile.hasKeyedLogs
+    ].contains(self) || [.space, .guards, .holds].contains(profile) || profile.hasQueues
+      || profile.hasKeyedLogs
   }
 
   /// For a mutant that few runs detect: a seed whose run of 20 s does. It only saves time, and may become outdated.
@@ -33,7 +34,6 @@ extension Mutant {
     case .schedulesRepeatTimes: 58
     case .duplicateAnsweredEarly: 61
     case .startsAtUncommitted: 68
-    case .lateSurveyCounted: 688
     default: nil
     }
   }
@@ -104,8 +104,13 @@ extension Mutant {
     case .delaysBeginByClusterTime, .falseStampsStay, .schedulesRunEarly: .skew
     case .onlyOffsetsHold: .topics
     case .verdictIgnoresRecentTerms, .verdictIgnoresUnknownTerms, .guardOutlivesRemoval,
-      .guardOutlivesLog, .duplicateIgnoresValues:
+      .guardOutlivesLog, .duplicateIgnoresValues, .guardOutlivesHistory, .guardPassesEnd,
+      .verdictIgnoresOpenRecords, .conflictOnOpenRecord, .repeatIsGuarded, .idsIgnoreRecentTerms,
+      .guardsBeforeIDs, .unindexedCountsAsAbsent:
       .guards
+    case .holdsEndEarly, .holdsNeverEnd, .allHoldsEndAtOnce, .reliesOnFullFollower,
+      .deletionAwaitsFullFollower:
+      .holds
     case .offsetsIgnoreGeneration, .generationBeforeCommit, .rebalanceEndsEarly,
       .failoverEndsSessions:
       .groups

@@ -170,6 +170,8 @@ package enum Fault: Codable, Equatable, Sendable {
   case drift(Target, Int64)
   /// Stops all new writes of clients for a while.
   case idle(for: UInt64)
+  /// The same, also for the commits of the cursor.
+  case silence(for: UInt64)
   case transfer(to: Target)
   /// Cuts the power of all nodes, which leaves writes in progress incomplete.
   case tearAll(downFor: UInt64)

@@ -167,13 +167,16 @@ extension PlanWriter {
     while !isDone {
       add(.heal)
       wait(500...900)
-      add(.idle(for: 500_000_000))
+      // The voter's log must be as long as the others when it asks.
+      add(.silence(for: 500_000_000))
       wait(100...110)
       add(.lateAnswers(oneIn: 1))
       add(.cut(from: away, to: ahead + [damaged], bothWays: true))
       add(.ambush(at: .asked, .reachThenIsolate(for: 1_000_000)))
       add(.lateAnswers(oneIn: 0), after: 370_000_000)
-      wait(400...440)
+      // Only the last write can be lost, so there must be just one.
+      add(.ambush(at: .committed, .isolate), after: 380_000_000)
+      wait(440...460)
       add(.damageTail(damaged, downFor: ms(1...10)))
       add(.heal, after: 1_000)
       add(.cut(from: ahead, to: away + [damaged], bothWays: true), after: 2_000)

@@ -53,19 +53,23 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
   case drain
   /// Queues on servers that all restart, a minority with wrong clocks. Delays and windows are judged by the true time.
   case skew
-  /// Writers with guards and ids race for a few keys.
+  /// Guards, ids and histories, under the faults of another profile: `GuardClients`. One run in four has those of `history`, and one a bucket.
   case guards
+  /// An idle cursor fills all disks, or those of a minority that then cannot catch up: `HoldClients`.
+  case holds
 
   var hasQueues: Bool { self == .queues || self == .drain || self == .skew }
   var hasKeyedLogs: Bool { self == .compaction || self == .transactions || self == .bucket }
 
   func hasBucket(seed: UInt64) -> Bool {
-    self == .bucket || self == .queues && seed >= 2_000_000_000 && seed / 2 % 4 == 3
+    self == .bucket
+      || (self == .guards || self == .queues && seed >= 2_000_000_000) && seed / 2 % 4 == 3
   }
 
   /// Whether it adds clients, which need the latest feature level, to the faults of another profile.
   var addsClients: Bool {
-    self == .groups || self == .producers || self == .topics || self == .guards || hasQueues
+    self == .groups || self == .producers || self == .topics || self == .guards || self == .holds
+      || hasQueues
       || hasKeyedLogs
   }
 
@@ -82,6 +86,7 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
   /// Picks a profile by seed. Profiles that need a rare combination of faults are listed more than once.
   static func chosen(for seed: UInt64, _ random: inout SeededRandom) -> Profile {
     if seed % 41 < 3, seed >= 2_500_000_000 { return .guards }
+    if seed % 43 < 2, seed >= 2_500_000_000 { return .holds }
     if seed % 37 < 2, seed >= 2_100_000_000 { return seed % 37 == 0 ? .drain : .skew }
     if seed % 31 < 4, seed >= 2_000_000_000 { return .queues }
     // Seeds that have failed before there was this profile keep theirs.
@@ -112,9 +117,9 @@ extension Plan {
   ) {
     let hasTrials: Bool = profile == .slow
     var profile: Profile = profile
-    let borrowsFaults: Bool = profile.addsClients && profile != .drain && profile != .skew
+    let borrowsFaults: Bool = profile.addsClients && ![.drain, .skew, .holds].contains(profile)
     if leadersMayLag, borrowsFaults, random.oneIn(4) { profile = .slow }
-    if profile.hasKeyedLogs || profile == .queues, random.oneIn(2) {
+    if profile.hasKeyedLogs || profile == .queues || profile == .guards, random.oneIn(2) {
       profile = [.trims, .trims, .space, .space, .rot][random.below(5)]
     }
     if borrowsFaults, profile.addsClients { profile = Profile.underGroups(&random) }
@@ -141,8 +146,9 @@ extension Plan {
     case .sick: writer.sick()
     case .drain: writer.drain()
     case .skew: writer.skew()
+    case .holds: writer.holds()
     }
-    if ![.space, .slow, .sick, .drain, .skew].contains(profile) { writer.joins() }
+    if ![.space, .slow, .sick, .drain, .skew, .holds].contains(profile) { writer.joins() }
     if hasBucket { writer.bucket() }
     self = writer.plan
     for second in 0..<duration / (12 * Plan.second) {

@@ -25,7 +25,9 @@ extension Simulation {
       }
     }
     let node = workload.random.oneIn(8) ? workload.random.below(nodes.count) : leader
-    guard let node, let replica = nodes[node].replica, nodes[node].pausedUntil <= now else {
+    guard let node, let replica = nodes[node].replica, nodes[node].pausedUntil <= now,
+      workload.silentUntil <= now
+    else {
       return
     }
     let known = workload.cursor.known

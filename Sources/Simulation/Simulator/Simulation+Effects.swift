@@ -16,7 +16,9 @@ extension Simulation {
         send(node, packet, to: target)
         hasSent(node, packet.message)
       case .disk(let jobs):
-        if let replica = nodes[node].replica { queues?.archive.noteWrites(jobs, of: replica) }
+        if let replica = nodes[node].replica {
+          (queues?.archive ?? guards?.archive)?.noteWrites(jobs, of: replica)
+        }
         addDiskWork(.jobs(jobs), node)
         if jobs.contains(where: \.isWrite), isLeader(node) { ambush(.wrote, node) }
         guard jobs.contains(where: \.isInstallation) else { break }

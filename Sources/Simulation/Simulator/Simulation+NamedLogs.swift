@@ -287,7 +287,7 @@ extension Simulation {
     if SequenceClients.logs.contains(log.name) { return checkSequences(records, of: log.id) }
     if TopicClients.owns(log.name) { return checkTopics(records, of: log.id) }
     guard !GroupJob.owns(log.name), !JobBook.owns(log.name), log.name != StateKind.log,
-      log.name != GuardClients.log
+      log.name != GuardClients.log, !HoldClients.logs.contains(log.name)
     else {
       return
     }
@@ -361,9 +361,9 @@ extension Simulation {
     let logs = OrderReader<SimulatedDisk>.Logs(
       replica.applied.logs, index: replica.applied.position.index,
       default: start..<max(start, replica.committedEnd))
-    // Compacted logs have `KeyedConsumer`, and no prefix matches a queue.
+    // Logs with gaps have their own readers, and no prefix matches a queue.
     func isWanted(_ log: LogLabel) -> Bool {
-      !KeyedClients.owns(log.name) && !JobBook.owns(log.name)
+      !KeyedClients.owns(log.name) && !JobBook.owns(log.name) && log.name != GuardClients.log
     }
     var found: [(log: LogLabel, lost: UInt64, first: UInt64, records: [Record], index: UInt64)] =
       []

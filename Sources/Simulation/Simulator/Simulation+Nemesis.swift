@@ -56,6 +56,7 @@ extension Simulation {
     case .ambush(let trigger, let fault): addAmbush(trigger, fault)
     case .transfer(let target): transfer(to: target)
     case .idle(let time): workload.idleUntil = now + time
+    case .silence(let time): (workload.idleUntil, workload.silentUntil) = (now + time, now + time)
     case .change(let change): ask(for: change)
     case .trim(let percent): trim(percent: percent)
     case .takeSpace(let target, let more):

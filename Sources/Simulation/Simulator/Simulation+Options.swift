@@ -66,6 +66,8 @@ extension Simulation {
     package var earlyAnswers: Int = 0
     /// Number of completed `Trial`s.
     package var trials: Int = 0
+    /// How often each outcome or fault has occurred, in the profiles `guards` and `holds`.
+    package var counts: [String: Int] = [:]
     package var backups = 0
     /// Number of times that damaged entries were replaced by copies from other nodes.
     package var repairs = 0
@@ -92,14 +94,15 @@ extension Simulation {
 
     package var description: String {
       let outcome = breach.map { "BREACH at \(breachTime / 1_000_000) ms: \($0)" } ?? "ok"
-      let counts = [
-        (groupOutputs, "group outputs"), (kafkaOffsets, "Kafka offsets"),
-        (sequencedBatches, "Kafka batches"), (partitionTrims, "partition trims"),
-        (removedRecords, "removed records"), (transactions, "transactions"),
-        (restores, "restores"), (evictions, "evictions"), (referrals, "referrals"),
-        (skips, "skips"), (takeOvers, "take-over"), (earlyAnswers, "early answers"),
-        (trials, "trials"), (jobs, "jobs"), (comparisons, "comparisons"),
-      ]
+      let counts: [(Int, String)] =
+        [
+          (groupOutputs, "group outputs"), (kafkaOffsets, "Kafka offsets"),
+          (sequencedBatches, "Kafka batches"), (partitionTrims, "partition trims"),
+          (removedRecords, "removed records"), (transactions, "transactions"),
+          (restores, "restores"), (evictions, "evictions"), (referrals, "referrals"),
+          (skips, "skips"), (takeOvers, "take-over"), (earlyAnswers, "early answers"),
+          (trials, "trials"), (jobs, "jobs"), (comparisons, "comparisons"),
+        ] + self.counts.sorted { $0.key < $1.key }.map { ($0.value, $0.key) }
       let clients: String = counts.filter { $0.0 > 0 }.map { "\($0) \($1), " }.joined()
       return "seed \(seed), \(nodes) nodes, \(profile.rawValue): \(outcome); \(events) events, "
         + "\(faults) faults, \(elections) elections, \(acknowledged) of \(proposed) acknowledged, "

@@ -23,7 +23,9 @@ extension Simulation.Options {
   /// So do the runs of mutants that have nothing to do with packs.
   var packs: Bool {
     guard mutant?.concernsPacks ?? true else { return false }
-    if profile?.hasKeyedLogs == true || profile?.hasQueues == true { return true }
+    if profile?.hasKeyedLogs == true || profile?.hasQueues == true || profile == .guards {
+      return true
+    }
     if profile == .groups { return seed / 4 % 4 != 3 }
     return seed / 4 % 2 == 1 && seed / 64 % 4 != 3 && (seed < 100_000 || seed >= 1_000_000)
   }
@@ -35,7 +37,7 @@ extension Simulation.Options {
   }
 
   /// Whether named logs write most of the bytes, while the default log may be kept for ever.
-  var hasBusyLogs: Bool { packs && seed / 16 % 2 == 0 }
+  var hasBusyLogs: Bool { packs && seed / 16 % 2 == 0 && profile != .holds }
 }
 
 extension Plan.Conditions {

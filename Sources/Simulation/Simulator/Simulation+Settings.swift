@@ -38,7 +38,9 @@ extension Simulation {
     settings.upgradeDelay = startsUpgraded ? 0 : 2_000_000_000
     settings.promotionDelay = 500_000_000
     settings.forwardBytes = 64
-    if verdict.profile != .topics, !verdict.profile.hasQueues, !verdict.profile.hasKeyedLogs {
+    if ![.topics, .guards].contains(verdict.profile), !verdict.profile.hasQueues,
+      !verdict.profile.hasKeyedLogs
+    {
       settings.sequenceLimits = SequenceClients.limits
     }
     var groups = GroupLimits()
@@ -48,8 +50,8 @@ extension Simulation {
     settings.maintenance.packAfter = settings.maintenance.packs ? options.packAfter : nil
     settings.maintenance.compaction = compactionSettings
     settings.maintenance.freeSpace = Self.spaceMarks
-    // The checks expect that holds never end.
-    settings.maintenance.retainsWhenFull = true
+    // The checks of other profiles expect that holds never end.
+    settings.maintenance.retainsWhenFull = verdict.profile != .holds
     settings.mayCreate = { _, log in log == NamedClients.names[0] }
     if !retentionsDiffer {
       // No entry has to store what all servers have, so lower seeds keep their runs.

@@ -84,7 +84,7 @@ extension Simulation {
   mutating func makeSpace(percent: Int, keepsOne: Bool = true) {
     trim(percent: percent)
     for name in NamedClients.names.dropLast(keepsOne ? 1 : 0)
-      + (keepsOne ? [] : StateKind.logs + KeyedClients.logs)
+      + (keepsOne ? [] : StateKind.logs + KeyedClients.logs + HoldClients.logs + [GuardClients.log])
     {
       guard let leader, let replica = nodes[leader].replica, replica.latest.logs[name] != nil else {
         continue

@@ -32,7 +32,9 @@ package struct Simulation {
   var topics: TopicClients?
   /// Nil outside the profiles `compaction`, `transactions` and `bucket`.
   var keyed: KeyedClients?
-  var guards: GuardClients?
+  /// Nil outside the profiles of the same names.
+  let guards: GuardClients?
+  let holds: HoldClients?
   /// Nil unless `hasTransactions`.
   var transactions: TransactionClients?
   /// Nil unless the profile `hasQueues`.
@@ -83,12 +85,16 @@ package struct Simulation {
     random = root.fork()
     named = NamedClients(random: root.fork())
     let profile = options.profile ?? Profile.chosen(for: options.seed, &planRandom)
-    if profile.hasKeyedLogs || profile == .slow || profile.hasQueues { options.profile = profile }
+    if profile.hasKeyedLogs || [.slow, .guards, .holds].contains(profile) || profile.hasQueues {
+      options.profile = profile
+    }
     self.options = options
     sequences =
       profile == .producers ? SequenceClients(seed: options.seed) : nil
     group = profile == .groups ? GroupClients(seed: options.seed) : nil
     queues = profile.hasQueues ? QueueClients(profile, seed: options.seed) : nil
+    guards = profile == .guards ? GuardClients(seed: options.seed) : nil
+    holds = profile == .holds ? HoldClients() : nil
     let hasBucket: Bool = profile.hasBucket(seed: options.seed)
     var plan =
       options.plan
@@ -118,7 +124,7 @@ package struct Simulation {
 
   private mutating func runProfile() -> Verdict {
     if verdict.profile == .history || verdict.profile == .transactions && options.seed % 7 == 4
-      || verdict.profile == .queues && options.seed / 2 % 4 == 1
+      || [.queues, .guards].contains(verdict.profile) && options.seed / 2 % 4 == 1
     {
       return HistorySimulation(options).run()
     }
@@ -144,7 +150,8 @@ package struct Simulation {
     startKafkaConsumers()
     startTopics()
     startKeyedLogs()
-    startGuards()
+    if guards != nil { queue.add(.guards, at: 500_000_000) }
+    if holds != nil { queue.add(.holds, at: 500_000_000) }
     startTransactions()
     tickBucket()
     if sequences != nil { queue.add(.sequences, at: 500_000_000) }
@@ -232,6 +239,7 @@ package struct Simulation {
     case .queues: useQueues()
     case .keyedLogs: useKeyedLogs()
     case .guards: useGuards()
+    case .holds: useHolds()
     case .users(let isSecond): changeUsers(isSecond: isSecond)
     case .transactions: useTransactions()
     case .bucketTick: tickBucket()

@@ -77,6 +77,8 @@ struct Workload {
   var timeLookUps: [TimeLookUp] = []
   /// Simulated time until which producers send nothing new, in nanoseconds.
   var idleUntil: UInt64 = 0
+  /// The same for the clients of the cursor.
+  var silentUntil: UInt64 = 0
   var random: SeededRandom
 
   init(random: SeededRandom) {

@@ -1,6 +1,7 @@
 import ClusterProtocol
 import CommitLog
 import LogState
+import Mutants
 
 /// Ends the holds of cursors and groups, so that they do not fill the disks. `SpaceControl.bytesToRelease` says when.
 ///
@@ -26,7 +27,7 @@ extension StartSearch {
     var lastMoves: Set<UInt64> = Set(consumers.cursors.sorted.map(\.updated))
     for group in consumers.groups.all { lastMoves.insert(group.updated) }
     var times: ArraySlice<UInt64> = lastMoves.sorted()[...]
-    while !times.isEmpty {
+    while !times.isEmpty, !Mutant.allHoldsEndAtOnce.isOn {
       let middle: Int = times.startIndex + times.count / 2
       let found: Release = try release(idleBefore: times[middle])
       if found.bytes >= goal { chosen = found }

@@ -152,7 +152,9 @@ package struct EntryBuilder {
       }
     }
     let stamp = condition?.producer
-    if let stamp, let known = producers.validate(stamp, request.count, subject, log: target.log) {
+    if let stamp, let known = producers.validate(stamp, request.count, subject, log: target.log),
+      !Mutant.repeatIsGuarded.isOn || condition?.check == nil
+    {
       return known
     }
     if request.needsOnePartition, let failure = refusal(ofPlainName: target.log) {

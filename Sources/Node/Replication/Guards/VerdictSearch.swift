@@ -78,12 +78,14 @@ package struct VerdictSearch: Sendable {
         search.maxRecords = 1
         guardTasks.append(Task(request: requests.count, isForIDs: false, search: search))
       }
-      request.verdict.hashes = (ids + guards.flatMap(\.terms.terms)).map { term in
+      let watched: [RecordTerm] = Mutant.idsIgnoreRecentTerms.isOn ? [] : ids
+      request.verdict.hashes = (watched + guards.flatMap(\.terms.terms)).map { term in
         term.bytes.withUnsafeBytes { RecentTerms.hash(term.kind, $0) }
       }
     }
     let isFlawed: Bool = requests.contains { $0.verdict.finding == .repeatedID }
     tasks = isFlawed ? [] : guardTasks.reversed() + tasks
+    if Mutant.guardsBeforeIDs.isOn { tasks.reverse() }
   }
 
   package mutating func step<D: Disk>(
@@ -99,7 +101,10 @@ package struct VerdictSearch: Sendable {
         in: log, indexes, reader, reach: reach)
       for match in tasks[last].search.takeMatches() {
         let id: UInt64 = requests[number].verdict.log
-        guard OpenOffsets(in: id, of: logs).producer(at: match.offset) == nil else {
+        if OpenOffsets(in: id, of: logs).producer(at: match.offset) != nil,
+          !Mutant.conflictOnOpenRecord.isOn
+        {
+          if Mutant.verdictIgnoresOpenRecords.isOn { continue }
           return .open(offset: match.offset, log: id)
         }
         guard isForIDs else { return conflict(with: match, of: tasks[last]) }

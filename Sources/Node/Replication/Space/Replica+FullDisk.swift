@@ -49,11 +49,14 @@ extension Replica {
 
   func cannotCatchUp(_ node: NodeID) -> Bool {
     guard core.role == .leader, let report = space.cluster.report(of: node) else { return false }
+    if Mutant.reliesOnFullFollower.isOn { return false }
     return report.isBlocked || report.room.records == 0 && isTooFarBehind(node)
   }
 
   /// Whether this leader cannot commit an entry without a follower that cannot catch up.
-  var lacksMajorityWithSpace: Bool { space.cluster.needsFullVoter && spaceShortage != nil }
+  var lacksMajorityWithSpace: Bool {
+    space.cluster.needsFullVoter && spaceShortage != nil && !Mutant.deletionAwaitsFullFollower.isOn
+  }
 
   /// The causes of `lacksMajorityWithSpace`, and the steps that help; nil if it is false.
   package var spaceShortage: String? {

@@ -159,8 +159,11 @@ extension Simulation {
         throw Breach("offset \(offset) has changed")
       }
     }
-    for log in node.applied.logs.all where log.belongsToQueue { try checkCount(of: log, reader) }
-    for log in node.applied.logs.all where !KeyedClients.owns(log.name) && !log.belongsToQueue {
+    for log in node.applied.logs.all where !KeyedClients.owns(log.name) {
+      if log.belongsToQueue || log.name == GuardClients.log {
+        try checkCount(of: log, reader)
+        continue
+      }
       var cursor: LogCursor = LogCursor(nextOffset: log.offsets.lowerBound)
       while case let offset = cursor.nextOffset, offset < log.offsets.upperBound {
         var records: [Record] = []

@@ -6,6 +6,7 @@ import Protobuf
 import Raft
 import Replication
 import SimulatedDisk
+import Synchronization
 import Terms
 
 /// Indexes the keyed logs of one machine, and compares their histories with the model.
@@ -19,6 +20,8 @@ final class SimulatedIndexes {
     let worker: IndexWorker<SimulatedDisk>
   }
 
+  private final class Counter: Sendable { let value: Atomic<Int> = Atomic(0) }
+
   private static let folder: String = "/index"
 
   private var random: SeededRandom
@@ -26,8 +29,14 @@ final class SimulatedIndexes {
   private var process: Process?
   /// The last entry whose removals the files may know: an earlier process may have applied more than this one.
   private var lastKnown: UInt64 = 0
+  private let rebuilds: Counter = Counter()
 
   init(seed: UInt64) { random = SeededRandom(seed: seed) }
+
+  var isFull: Bool { disk.faults.capacity != nil }
+
+  /// How many damaged or missing files were found since the last call.
+  func takeRebuilds() -> Int { rebuilds.value.exchange(0, ordering: .relaxed) }
 
   /// Lets the worker take some steps.
   /// - Parameter reader: is not kept, since it would hold the data folder's lock after the process has ended.
@@ -73,7 +82,7 @@ final class SimulatedIndexes {
   }
 
   /// The matches in the order of their offsets; nil if the disk has lost records to a newer state, which other checks judge.
-  private func run(
+  func run(
     _ search: TermSearch, in log: AppliedLog, _ process: Process, _ reader: LogReader<SimulatedDisk>
   ) throws
     -> [TermSearch.Match]?
@@ -116,7 +125,7 @@ final class SimulatedIndexes {
     }
   }
 
-  private static func value(of match: TermSearch.Match) throws -> [UInt8] {
+  static func value(of match: TermSearch.Match) throws -> [UInt8] {
     try match.record.withUnsafeBytes { bytes in
       var reader: WireReader = WireReader(bytes)
       while let tag = try reader.next() {
@@ -147,7 +156,9 @@ final class SimulatedIndexes {
     (limits.tableRows, limits.allRows) = (4 + random.below(30), 100 + random.below(200))
     let indexes: TermIndexes<SimulatedDisk> = TermIndexes(
       in: Self.folder, on: disk, limits: limits, secret: UniqueID(high: random.next(), low: 0),
-      note: { _ in }, wake: {})
+      note: { [rebuilds] in
+        if $0.hasSuffix("rebuilt from the records") { rebuilds.value.add(1, ordering: .relaxed) }
+      }, wake: {})
     let started: Process = Process(
       incarnation: incarnation, indexes: indexes,
       worker: IndexWorker(

@@ -1,86 +1,139 @@
 import ClusterProtocol
 import CommitLog
+import Indexing
 import LogState
 import Raft
 import Replication
+import SimulatedDisk
 import Terms
 
-/// Writers with guards and ids, who race for a few keys and tags of one indexed log, and its operator.
-struct GuardClients {
+/// Writers with guards and ids, who race for the keys and tags of one indexed log, and readers of histories. Any server
+/// receives their requests, and searches its own index.
+final class GuardClients {
+  /// A server as of its last applied entry.
+  private struct Server {
+    let state: ReplicatedState
+    let log: NamedLog
+    let indexes: SimulatedIndexes
+    let process: SimulatedIndexes.Process
+    let reader: LogReader<SimulatedDisk>
+  }
+
   static let log: String = "guarded"
   /// Time between two steps, in nanoseconds.
   static let interval: UInt64 = 15_000_000
 
-  var random: SeededRandom
+  let archive: EntryArchive = EntryArchive()
+  var writers: GuardWriters
   var model: GuardModel = GuardModel()
   /// Those whose answer is not checked yet.
   var attempts: [GuardedWrite.Attempt] = []
-  /// Each batch of a Kafka producer has an epoch of its own.
-  private var epoch: UInt32 = 0
+  /// As in `Simulation.Verdict`.
+  var counts: [String: Int] = [:]
+  /// For each write, the number of its attempts that were not refused.
+  private var unrefused: [Int: Int] = [:]
 
-  init(seed: UInt64) { random = SeededRandom(seed: seed ^ 0x67_7561_7264) }
+  init(seed: UInt64) { writers = GuardWriters(seed: seed) }
 
-  /// A write by a client that has read `log` a moment ago. Some repeat an earlier one, or reuse its id or its guard.
-  mutating func nextWrite(to log: NamedLog, history: UInt64) -> GuardedWrite {
-    let earlier: GuardedWrite? = model.writes.suffix(random.oneIn(2) ? 4 : 200)
-      .randomElement(using: &random)
-    if let earlier, earlier.id != nil, random.oneIn(5) { return earlier }
-    var write: GuardedWrite = plainWrite()
-    if random.oneIn(3) { write.tag = term(.tag) }
-    if random.oneIn(2) {
-      write.id = random.oneIn(8) ? earlier?.id : RecordTerm(.id, Array("\(write.number)".utf8))
-    }
-    let end: UInt64 = log.offsets.upperBound
-    var origin: GuardOrigin = GuardOrigin(
-      offset: random.oneIn(8) ? 0 : end - min(end, random.below(4)))
-    if random.oneIn(2) { (origin.log, origin.history) = (log.id, history) }
-    if !random.oneIn(4) { write.guarded = (random.oneIn(4) ? term(.tag) : write.key, origin) }
-    if random.oneIn(8) { write.guarded = earlier?.guarded }
-    model.writes.append(write)
-    return write
-  }
-
-  /// The requests of the operator and of a Kafka producer, for a leader whose log ends with `state`.
-  mutating func step(_ state: ReplicatedState) -> [TopicClients.Request] {
-    var settings: LogSettings = LogSettings(retentionBytes: -1, retentionMs: -1)
-    settings.index = 1
-    func request(_ action: LogRequest.Action) -> [TopicClients.Request] {
-      [.command(.changeLog(LogRequest(Self.log, action)))]
-    }
-    guard let log = state.logs[Self.log] else {
-      return random.oneIn(4) ? request(.create(settings, ifNotExists: true)) : []
-    }
-    switch random.below(400) {
-    case 0: return request(.delete)
-    case 1..<16:
-      let end: UInt64 = model.end(of: log.id)
-      let start: UInt64 = end - min(end, random.below(3))
-      model.mayLose(before: start, of: log.id)
-      return request(.truncate(before: start))
-    case 16..<40: return [.append(kafkaBatch())]
-    default: return []
+  /// Checks the new entries and answers. Returns the attempts whose server searches again.
+  func check(_ oracle: Oracle, in history: UInt64) throws -> [GuardedWrite.Attempt] {
+    try model.follow(oracle, in: history, archive, writers.writes)
+    let answered: [GuardedWrite.Attempt] = attempts.filter { $0.answer != nil }
+    attempts = attempts.filter { $0.answer == nil }.suffix(1_000)
+    return try answered.filter { attempt in
+      try model.checkAnswer(of: attempt)
+      switch attempt.answer {
+      case .success?: count("passed")
+      case .failure(.diskFull)?, .failure(.majorityLacksSpace)?: count("diskFull")
+      case .failure(.guarded(let why))?:
+        count("\(why.kind)")
+        let number: Int = attempt.write.number
+        unrefused[number, default: 0] -= 1
+        guard model.entries[number]?.count ?? 0 <= unrefused[number, default: 0] else {
+          throw Breach("a refused write is stored: \(attempt.write)")
+        }
+        return why.kind == .searchAgain && !writers.random.oneIn(4)
+      default: break
+      }
+      return false
     }
   }
 
-  /// The leader does not see the terms of its records.
-  private mutating func kafkaBatch() -> AppendBatch {
-    let (batch, write): (AppendBatch, GuardedWrite) = (AppendBatch(), plainWrite())
-    model.writes.append(write)
-    (batch.isSequenced, epoch) = (true, epoch + 1)
-    batch.begin()
-    batch.keep(
-      bytes: LineBatch.add([write.record], to: batch), log: Self.log, wantsInlineFailure: true,
-      condition: .init(producer: ProducerStamp(id: 1 << 62, epoch: epoch, sequence: 0)),
-      for: GuardedWrite.Attempt(write, on: 0))
+  /// Has a server receive a write, and perhaps read a history. Nil if the write has to wait.
+  /// - Parameter given: nil for a new write.
+  func receive(
+    _ given: GuardedWrite?, on node: Int, _ replica: Replica<SimulatedDisk>,
+    _ indexes: SimulatedIndexes, incarnation: Int
+  ) throws -> AppendBatch? {
+    let state: ReplicatedState = replica.applied
+    guard let log = state.logs[Self.log], state.position.index <= model.index else { return nil }
+    let reader: LogReader<SimulatedDisk> = LogReader(replica.engine, reach: .bucket)
+    let server: Server = Server(
+      state: state, log: log, indexes: indexes,
+      process: try indexes.advance(replica, incarnation: incarnation, state.logs, reader),
+      reader: reader)
+    defer { for _ in 0..<indexes.takeRebuilds() { count("indexRebuilt") } }
+    if indexes.isFull { count("indexDiskFull") }
+    if writers.random.oneIn(4) { try readHistory(on: server) }
+
+    let write: GuardedWrite = given ?? writers.nextWrite(to: log, in: state)
+    let (batch, attempt): (AppendBatch, GuardedWrite.Attempt) = (
+      AppendBatch(), .init(write, on: node)
+    )
+    (attempt.committed, attempt.applied) = (model.index, state.position.index)
+    let check: WriteCheck? = write.newCheck()
+    var condition: AppendBatch.Condition = .init(producer: write.stamp)
+    condition.check = check.map(Unmanaged.passUnretained)
+    batch.add(write.records, log: Self.log, condition: condition, for: attempt)
+    if let check {
+      guard try search(for: batch, on: server) else { return nil }
+      attempt.verdict = check.verdict
+      try model.checkVerdict(of: attempt)
+    }
+    unrefused[write.number, default: 0] += 1
+    attempts.append(attempt)
     return batch
   }
 
-  private mutating func plainWrite() -> GuardedWrite {
-    GuardedWrite(number: model.writes.count, key: term(.key))
+  func count(_ what: String) { counts[what, default: 0] += 1 }
+
+  /// Returns false if there is no verdict yet.
+  private func search(for batch: AppendBatch, on server: Server) throws -> Bool {
+    let state: ReplicatedState = server.state
+    var search: VerdictSearch = VerdictSearch(
+      batch, in: state.logs, history: state.histories.current, entry: state.position.index)
+    for step in 0..<100_000 {
+      switch try search.step(
+        server.process.indexes, server.reader, reach: step == 0 ? .memory : .bucket)
+      {
+      case .unfinished: continue
+      case .open:
+        count("openTransaction")
+        return false
+      case .finished:
+        search.attach(to: batch)
+        return true
+      }
+    }
+    throw Breach("a search does not end")
   }
 
-  /// Keys and tags have the same bytes, and must not be confused.
-  private mutating func term(_ kind: RecordTerm.Kind) -> RecordTerm {
-    RecordTerm(kind, Array("t\(random.below(5))".utf8))
+  private func readHistory(on server: Server) throws {
+    let terms: [RecordTerm] = (0...writers.random.below(3 as Int)).map { _ in
+      writers.term(writers.random.oneIn(2) ? .key : .tag)
+    }
+    let (end, entry): (UInt64, UInt64) = (
+      server.log.offsets.upperBound, server.state.position.index
+    )
+    let offsets: Range<UInt64> = (writers.random.oneIn(2) ? 0 : writers.random.below(end + 1))..<end
+    var search: TermSearch = TermSearch(
+      TermSet(terms), in: offsets, isBackward: writers.random.oneIn(2))
+    search.maxRecords = 1 + writers.random.below(50)
+    let log: AppliedLog = AppliedLog(
+      server.log, history: server.state.histories.current, entry: entry)
+    guard let found = try server.indexes.run(search, in: log, server.process, server.reader)
+    else { return }
+    try model.check(found, of: terms, in: offsets, of: server.log.id, asOf: entry)
+    count("histories")
   }
 }

@@ -1,95 +1,137 @@
 import ClusterProtocol
 import CommitLog
 import LogState
-import Replication
-import SimulatedDisk
 import Terms
 
-/// All records that the logs of `GuardClients` have ever had. It judges each of them, and each verdict, by a full scan (rule 63).
+/// All records that the logs of `GuardClients` have had in this history. It follows the committed entries, and checks each
+/// stored write by a full scan (rule 63).
 struct GuardModel {
-  private struct Log {
-    /// By offset.
-    var stored: [GuardedWrite] = []
-    /// Earlier records may be truncated.
-    var keptFrom: Int = 0
+  struct Stored {
+    let write: Int
+    let place: Int
+    let terms: [RecordTerm]
+    /// The entry that has ended its transaction; `.max` while that is open, and 0 without one.
+    var endedBy: UInt64
+    /// The entry that has aborted or deleted it.
+    var goneBy: UInt64 = .max
+
+    var isKept: Bool { goneBy == .max }
+
+    func has(_ wanted: [RecordTerm]) -> Bool { terms.contains(where: wanted.contains) }
   }
 
-  /// By number.
-  var writes: [GuardedWrite] = []
-  /// By id.
-  private var logs: [UInt64: Log] = [:]
+  /// The last entry that it has followed.
+  private(set) var index: UInt64 = 0
+  /// By the id of the log, with the deleted ones, and then by offset.
+  private(set) var logs: [UInt64: [Stored]] = [:]
+  /// The entries that have stored each write, other than for a Kafka producer.
+  private(set) var entries: [Int: [UInt64]] = [:]
+  private(set) var history: UInt64 = 0
+  private var indexed: Set<UInt64> = []
+  private var transactions: ReplayedTransactions = ReplayedTransactions()
 
-  func end(of log: UInt64) -> UInt64 { UInt64(logs[log]?.stored.count ?? 0) }
-
-  /// Call before a truncation is requested. It may hit a later log of the same name, which counts as well.
-  mutating func mayLose(before offset: UInt64, of log: UInt64) {
-    for (id, own) in logs where id >= log {
-      logs[id]?.keptFrom = max(own.keptFrom, Int(offset))
-    }
-  }
-
-  /// Reads the records that are new to the model. Returns whether it has all of this log's. Other checks judge failed reads.
-  mutating func follow(_ log: NamedLog, _ reader: LogReader<SimulatedDisk>) throws -> Bool {
-    var own: Log = logs.removeValue(forKey: log.id) ?? Log()
-    defer { logs[log.id] = own }
-    own.keptFrom = max(own.keptFrom, Int(log.offsets.lowerBound))
-    var cursor: LogCursor = LogCursor(nextOffset: UInt64(own.stored.count))
-    while cursor.nextOffset < log.offsets.upperBound {
-      var records: [Record] = []
-      _ = try? reader.read(&cursor, of: log.parts, limit: .max, maxRecords: .max, maxBytes: .max) {
-        records = $0.decoded
+  /// - Parameter history: that of the new entries.
+  mutating func follow(
+    _ oracle: Oracle, in history: UInt64, _ archive: EntryArchive, _ writes: [GuardedWrite]
+  ) throws {
+    self.history = history
+    while index < oracle.lastCommitted {
+      index += 1
+      let entry: DecodedEntry = oracle.entry(index)
+      for ending in transactions.apply(entry) {
+        for batch in ending.state.batches { end(batch, commits: ending.commits) }
       }
-      guard records.first?.offset == UInt64(own.stored.count) else { return false }
-      for record in records {
-        guard let number = Int(String(decoding: record.value, as: UTF8.self)),
-          writes.indices.contains(number)
-        else { throw Breach("guards: offset \(record.offset) has a record from elsewhere") }
-        try check(writes[number], after: own, in: log.id)
-        own.stored.append(writes[number])
+      for change in entry.logs.changes { apply(change) }
+      var archived: [UInt64: [UInt8]] = [:]
+      for part in oracle.parts[index] ?? [] where logs[part.log] != nil {
+        let fingerprint: Oracle.Fingerprint = oracle.committed[Int(index - 1)]
+        for each in archive.records(of: part.log, in: fingerprint, at: index) {
+          archived[each.record.offset] = each.record.value
+        }
+        for offset in part.offsets {
+          let batch: ProducerBatches? = entry.logs.sequences.first {
+            $0.log == part.log && $0.batches.count == 3 && $0.offsets.contains(offset)
+          }
+          try add(archived[offset], of: batch, to: part.log, writes)
+        }
       }
     }
-    return true
   }
 
-  private func check(_ write: GuardedWrite, after log: Log, in id: UInt64) throws {
-    let place: String = "write \(write.number) is at offset \(log.stored.count) of log \(id)"
-    if let own = write.id, let earlier = first(own, from: log.keptFrom, log) {
-      throw Breach("guards: \(place), but its id is at offset \(earlier)")
+  /// The first offset in the range whose record has one of the terms, and is not gone.
+  func first(_ terms: [RecordTerm], in offsets: Range<UInt64>, of log: UInt64) -> Int? {
+    self[log, offsets].firstIndex { $0.isKept && $0.has(terms) }
+  }
+
+  func hasLost(after own: GuardedWrite.Guard, in log: UInt64) -> Bool {
+    !own.isBare && self[log, own.origin.offset..<UInt64.max].contains { !$0.isKept }
+  }
+
+  subscript(log: UInt64, offsets: Range<UInt64>) -> ArraySlice<Stored> {
+    let all: [Stored] = logs[log] ?? []
+    let own: Range<UInt64> = offsets.clamped(to: 0..<UInt64(all.count))
+    return all[Int(own.lowerBound)..<Int(own.upperBound)]
+  }
+
+  private mutating func end(_ batch: ProducerBatches, commits: Bool) {
+    for offset in self[batch.log, batch.offsets].indices {
+      logs[batch.log]?[offset].endedBy = index
     }
-    guard let (term, origin) = write.guarded else { return }
-    guard origin.log == 0 || origin.log == id, origin.offset <= log.stored.count else {
-      throw Breach("guards: \(place), but its guard is for \(origin)")
-    }
-    let isBare: Bool = origin.offset == 0 && origin.log == 0
-    if let earlier = first(term, from: isBare ? log.keptFrom : Int(origin.offset), log) {
-      throw Breach("guards: \(place), but offset \(earlier) conflicts with \(origin)")
+    if !commits { remove(batch.offsets, of: batch.log) }
+  }
+
+  private mutating func remove(_ offsets: Range<UInt64>, of log: UInt64) {
+    for offset in self[log, offsets].indices where logs[log]?[offset].isKept == true {
+      logs[log]?[offset].goneBy = index
     }
   }
 
-  /// The model has followed the verdict's log to its end.
-  func check(_ verdict: Verdict, on write: GuardedWrite) throws {
-    guard let log = logs[verdict.log] else { return }
-    let found: GuardedWrite? = verdict.witnesses.first.map { log.stored[Int($0)] }
-    func lacks(_ term: RecordTerm?, from offset: UInt64) -> Bool {
-      term.flatMap { first($0, from: max(log.keptFrom, Int(offset)), log) } ?? .max >= verdict.end
+  private mutating func apply(_ change: LogChange) {
+    if change.name == GuardClients.log { logs[change.log] = [] }
+    if let settings = change.settings {
+      if settings.index > 0 { indexed.insert(change.log) } else { indexed.remove(change.log) }
     }
-    let isRight: Bool =
-      switch verdict.finding {
-      case .nothing:
-        lacks(write.id, from: 0)
-          && lacks(write.guarded?.term, from: write.guarded?.origin.offset ?? 0)
-      case .key, .tag:
-        write.guarded.map { term, origin in
-          found?.terms.contains(term) == true && verdict.witnesses[0] >= origin.offset
-        } == true && lacks(write.id, from: 0)
-      case .id: found?.id == write.id && found?.number != write.number
-      case .duplicate: found?.number == write.number && verdict.offsets == verdict.witnesses
-      case .repeatedID: false
+    remove(0..<(change.deletes ? UInt64.max : change.start?.offset ?? 0), of: change.log)
+  }
+
+  /// - Parameter batch: nil unless a Kafka producer has sent the record.
+  private mutating func add(
+    _ value: [UInt8]?, of batch: ProducerBatches?, to log: UInt64, _ writes: [GuardedWrite]
+  ) throws {
+    let numbers: [Int] =
+      batch.flatMap { $0.isTransactional ? nil : [Int($0.epoch), 0] }
+      ?? String(decoding: value ?? [], as: UTF8.self).split(separator: ".").compactMap { Int($0) }
+    guard numbers.count == 2, writes.indices.contains(numbers[0]) else {
+      throw Breach("entry \(index) has a record from elsewhere")
+    }
+    let (write, place): (GuardedWrite, Int) = (writes[numbers[0]], numbers[1])
+    if place == 0, batch == nil {
+      if let why = objection(to: write, in: log) {
+        throw Breach("\(why): entry \(index) stores \(write) in log \(log)")
       }
-    guard isRight else { throw Breach("guards: write \(write.number) gets \(verdict)") }
+      entries[write.number, default: []].append(index)
+    }
+    logs[log]?.append(
+      Stored(
+        write: write.number, place: place, terms: write.terms[place],
+        endedBy: batch?.isTransactional == true ? .max : 0))
   }
 
-  private func first(_ term: RecordTerm, from offset: Int, _ log: Log) -> Int? {
-    log.stored.dropFirst(offset).firstIndex { $0.terms.contains(term) }
+  private func objection(to write: GuardedWrite, in log: UInt64) -> String? {
+    if write.stamp != nil, entries[write.number] != nil { return "a repeat is stored" }
+    guard indexed.contains(log) else { return write.guards.isEmpty ? nil : "not indexed" }
+    if write.repeatsID || first(write.ids.map(\.id), in: 0..<UInt64.max, of: log) != nil {
+      return "an id is stored twice"
+    }
+    for own in write.guards {
+      if own.origin.history ?? history != history { return "a guard of another history" }
+      if own.origin.log != 0, own.origin.log != log { return "a guard of another log" }
+      if own.origin.offset > logs[log]?.count ?? 0 { return "a guard past the end" }
+      if hasLost(after: own, in: log) { return "a guard from before a removal" }
+      if first(own.terms, in: own.origin.offset..<UInt64.max, of: log) != nil {
+        return "a conflict is stored"
+      }
+    }
+    return nil
   }
 }

@@ -1,10 +1,19 @@
 import ClusterProtocol
 import CommitLog
+import LogState
 import Replication
 import Terms
 
-/// One record for the log of `GuardClients`. Its value begins with a number that no other write has, unless it repeats one.
+/// One request for the log of `GuardClients`. A record's value has the number of its write, and its place in it.
 struct GuardedWrite {
+  struct Guard {
+    let terms: [RecordTerm]
+    let origin: GuardOrigin
+
+    /// Whether it concerns only the records that remain.
+    var isBare: Bool { origin.offset == 0 && origin.log == 0 }
+  }
+
   /// One submission of a write.
   final class Attempt: AppendCaller {
     let write: GuardedWrite
@@ -12,6 +21,9 @@ struct GuardedWrite {
     let subject: String = ""
     var cut: LogFailure?
     let hasUnanswered: Bool = false
+    var verdict: Verdict = Verdict()
+    /// The last committed entry at the submission, and the last one that the receiving server had applied.
+    var (committed, applied): (UInt64, UInt64) = (0, 0)
     var answer: Result<UInt64, LogFailure>?
 
     init(_ write: GuardedWrite, on node: Int) { (self.write, self.node) = (write, node) }
@@ -26,24 +38,31 @@ struct GuardedWrite {
   }
 
   let number: Int
-  let key: RecordTerm
-  var tag: RecordTerm?
-  var id: RecordTerm?
-  var guarded: (term: RecordTerm, origin: GuardOrigin)?
+  /// Those of each record: a key, and perhaps a tag and an id.
+  var terms: [[RecordTerm]]
+  var guards: [Guard] = []
+  var stamp: ProducerStamp?
 
-  var terms: [RecordTerm] { [key, tag, id].compactMap { $0 } }
+  /// With the places of their records.
+  var ids: [(place: Int, id: RecordTerm)] {
+    terms.enumerated().flatMap { place, own in own.filter { $0.kind == .id }.map { (place, $0) } }
+  }
 
-  var record: Record {
-    var record: Record = Record(value: Array("\(number)".utf8))
-    record.key = key.bytes
-    if let tag { record.headers.append(.init(name: "distlog-tag", value: tag.bytes)) }
-    if let id { record.headers.append(.init(name: "distlog-id", value: id.bytes)) }
-    return record
+  var repeatsID: Bool { Set(ids.map(\.id)).count < ids.count }
+
+  var records: [Record] {
+    terms.enumerated().map { place, own in
+      var record: Record = Record(value: Array("\(number).\(place)".utf8), key: own[0].bytes)
+      record.headers = own.dropFirst().map {
+        .init(name: $0.kind == .id ? "distlog-id" : "distlog-tag", value: $0.bytes)
+      }
+      return record
+    }
   }
 
   /// Nil if it needs no verdict.
   func newCheck() -> WriteCheck? {
-    guard let guarded else { return id.map { _ in WriteCheck([]) } }
-    return WriteCheck([WriteCheck.Guard(TermSet([guarded.term]), guarded.origin)])
+    guards.isEmpty && ids.isEmpty
+      ? nil : WriteCheck(guards.map { WriteCheck.Guard(TermSet($0.terms), $0.origin) })
   }
 }

@@ -18,6 +18,7 @@ final class HistorySimulation {
     let group: GroupChecker
     let transactions: HistoryTransactions?
     let queues: HistoryQueues?
+    let guards: HistoryGuards?
   }
 
   private static let requestsPerRound = 50
@@ -30,8 +31,9 @@ final class HistorySimulation {
   private var group: GroupClients
   /// Takes the group's place in the profile `transactions`.
   private var transactions: HistoryTransactions?
-  /// The same in the profile `queues`.
+  /// The same in the profiles `queues` and `guards`.
   private var queues: HistoryQueues?
+  private var guards: HistoryGuards?
   private var random: SeededRandom
   private var remains: [Remains] = []
   private var hadWrongClock: Bool = false
@@ -45,10 +47,13 @@ final class HistorySimulation {
     group = GroupClients(seed: options.seed)
     transactions = options.profile == .transactions ? HistoryTransactions(seed: options.seed) : nil
     queues = options.profile == .queues ? HistoryQueues(seed: options.seed, on: cluster) : nil
+    if options.profile == .guards {
+      guards = HistoryGuards(seed: options.seed, nodes: options.nodes, on: cluster)
+    }
     self.random = random
   }
 
-  private var hasGroup: Bool { transactions == nil && queues == nil }
+  private var hasGroup: Bool { transactions == nil && queues == nil && guards == nil }
 
   /// Sends 100 requests for each second of the run's length. Elections take extra time.
   func run() -> Simulation.Verdict {
@@ -75,6 +80,7 @@ final class HistorySimulation {
           try transactions?.act(on: cluster)
           if queues != nil, random.oneIn(150) { moveClocks() }
           try queues?.act(on: cluster)
+          try guards?.act(on: cluster)
           cluster.tick()
         }
         try transactions?.checkRecords(cluster)
@@ -90,6 +96,7 @@ final class HistorySimulation {
       if queues != nil { cluster.wallClock.jump(to: 0) }
       try queues?.finish(on: cluster)
       queues?.count(in: &verdict)
+      verdict.counts = guards?.counts ?? [:]
       verdict.groupOutputs = group.checker.outputs
       verdict.transactions = transactions?.commits ?? 0
     } catch {
@@ -149,7 +156,7 @@ final class HistorySimulation {
     remains.append(
       Remains(
         backup: backup, disks: nodes.map { copy($0.engine.disk) }, contents: clients.contents,
-        group: group.checker, transactions: transactions, queues: queues)
+        group: group.checker, transactions: transactions, queues: queues, guards: guards)
     )
   }
 
@@ -164,6 +171,7 @@ final class HistorySimulation {
     group.goBack(to: remains.group)
     if let saved = remains.transactions { transactions?.goBack(to: saved) }
     if let saved = remains.queues { queues?.goBack(to: saved) }
+    if let saved = remains.guards { guards?.goBack(to: saved) }
     try cluster.replaceServers(
       by: random.oneIn(2) ? [restore(remains.backup)] : recover(remains.disks.map(copy)))
     try clients.kafka.restored(

@@ -7,7 +7,7 @@ import Raft
 import Replication
 import SimulatedDisk
 
-/// When each entry was made, and its records for queues. Cleaning may take those from all disks before a checker reads them.
+/// When each entry was made, and its records for queues and guards. Cleaning may take those from all disks before a checker reads them.
 final class EntryArchive {
   struct Stamp {
     /// Simulated time.
@@ -54,7 +54,9 @@ final class EntryArchive {
             index: header.index, term: header.term, checksum: header.bodyChecksum, log: part.log)
           // A later entry may have deleted the log already.
           let log: NamedLog? = replica.latest.logs[id: part.log]
-          guard records[key] == nil, log.map({ JobBook.owns($0.name) }) != false else { return }
+          guard records[key] == nil,
+            log.map({ JobBook.owns($0.name) || $0.name == GuardClients.log }) != false
+          else { return }
           found[key, default: []] += zip(run.decoded, StoredRecords(run)).map { record, encoded in
             let bytes: UInt64 = part.bytes(ofRecord: record.offset, size: encoded.field.count)
             let place = RecordPlace(offset: record.offset, bytes: UInt32(bytes))
