@@ -36,6 +36,7 @@ extension ReplicatedState {
     kafkaGroups = KafkaGroupTable(checkpoint.kafkaGroups)
     queues = QueueTable(checkpoint.queues)
     idleTime = checkpoint.idleTime
+    doubtedUntil = checkpoint.doubtedUntil
     if let saved = checkpoint.access { access = AccessTable(saved: saved) }
     (bucket, lastChange) = (checkpoint.bucket ?? BucketState(), checkpoint.lastChange)
   }
@@ -63,6 +64,7 @@ extension ReplicatedState {
     checkpoint.kafkaGroups = kafkaGroups.states
     checkpoint.queues = queues.saved
     checkpoint.idleTime = idleTime
+    checkpoint.doubtedUntil = doubtedUntil
     checkpoint.access = access.saved
     checkpoint.transactions = transactions.states
     checkpoint.openRecords = logs.allOpen.states

@@ -19,6 +19,9 @@ package struct ReplicatedState: Sendable {
   package internal(set) var access: AccessTable = .init()
   /// The last stored time of the leaders' `IdleClock`, in nanoseconds.
   package internal(set) var idleTime: UInt64 = 0
+  /// Each entry whose log time may be too early was appended before this time (`StampWatch`). It is `.max` while there can be
+  /// more of them, and 0 if that is unknown.
+  package internal(set) var doubtedUntil: UInt64 = 0
   /// Where the default log starts, as set by retention or a request. No log needs the entries up to its `index`.
   package internal(set) var start = LogStart()
   package internal(set) var settings = LogSettings()
@@ -128,6 +131,9 @@ package struct ReplicatedState: Sendable {
       if let entry = try? LevelEntry(serialized: entry.body) {
         if featureLevel < FeatureLevel.sortedPacks, entry.level >= FeatureLevel.sortedPacks {
           logs.requestDeletedPlaces()
+        }
+        if featureLevel < FeatureLevel.version2, entry.level >= FeatureLevel.version2 {
+          doubtedUntil = header.logTime
         }
         featureLevel = max(featureLevel, entry.level)
         if featureLevel >= FeatureLevel.groups { histories.beginLeaderEpochs(at: header.logTime) }
@@ -239,6 +245,7 @@ package struct ReplicatedState: Sendable {
     } else if !entry.body.isEmpty {
       lastChange = entry.header.index
     }
+    if all.doubtedUntil > 0 { doubtedUntil = all.doubtedUntil }
     if let changes = all.access { access.apply(changes, at: entry.header.logTime) }
     for change in all.groups { groups.apply(change) }
     for change in all.sequences { sequences.apply(change) }

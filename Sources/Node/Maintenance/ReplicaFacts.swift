@@ -18,6 +18,8 @@ package struct ReplicaFacts {
   /// The cluster time, if it is known, and this machine's clock, in nanoseconds since 1970.
   package var time: UInt64?
   package var wallClock: UInt64 = 0
+  /// As in `ReplicatedState`, with what this server has yet to store.
+  package var doubtedUntil: UInt64 = 0
 
   /// The longest retention of all members, and whether one that has yet to report may have a longer one.
   package var retention: RetentionDefaults = .standard

@@ -23,6 +23,7 @@ extension Replica {
     (facts.term, facts.leader, facts.isLeader) = (core.hard.term, core.leader, core.role == .leader)
     (facts.hasCommittedInTerm, facts.canPropose) = (core.hasCommittedInTerm, core.canPropose)
     facts.firstLeaderCommit = core.firstLeaderCommit
+    facts.doubtedUntil = doubtedUntil(at: now)
     facts.neededByFollowers = firstNeededByFollowers(at: now)
     facts.isInstallingSnapshot = core.isInstalling
     facts.snapshotAwaitingPacks = snapshotReceiver.postponedPosition
@@ -60,6 +61,7 @@ extension Replica {
   func startMaintenance() {
     while let task = maintenance.dueTask(applied: committedIndex, at: now) {
       if task == .packing { forgetNeedlessSnapshot() }
+      if task == .retention { watchStamps() }
       maintain(.due(task))
       if task == .retention {
         space.ledger.hasHolds = hasHolds

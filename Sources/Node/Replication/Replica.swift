@@ -29,6 +29,7 @@ package final class Replica<D: Disk> {
   let diskQueue: DiskQueue
   let clock: ReplicaClock
   var idleClock = IdleClock(electedAt: .zero)
+  var stampWatch: StampWatch = StampWatch()
 
   // Clients' requests that are not answered yet.
   var appends = AppendQueue()
@@ -220,6 +221,7 @@ package final class Replica<D: Disk> {
       let isLagging: Bool = answersDue <= self.now
       if isLagging { appends.committed(after: committedIndex, through: core.commit, at: self.now) }
       let maySend: Bool = nextSend <= self.now
+      if stampWatch.isDue { watchStamps() }
       let end: UInt64 = states.latest.tail.nextIndex
       handleQueued()
       runCoordinators(maySend: maySend, hasRecords: states.latest.tail.nextIndex != end)

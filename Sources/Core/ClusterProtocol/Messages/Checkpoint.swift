@@ -31,6 +31,7 @@ package struct Checkpoint: TableDrivenMessage {
   package var lastChange: UInt64 = 0
   package var access: AccessChanges?
   package var queues: [QueueChange] = []
+  package var doubtedUntil: UInt64 = 0
 
   package init() {}
 
@@ -66,6 +67,7 @@ package struct Checkpoint: TableDrivenMessage {
     .uint64(31, "last_change", \.lastChange),
     .message(32, "access", \.access),
     .messages(33, "queues", \.queues),
+    .fixed64(34, "doubted_until", \.doubtedUntil),
   ]
 
   /// Field number of `logs`.

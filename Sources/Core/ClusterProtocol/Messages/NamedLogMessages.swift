@@ -11,6 +11,8 @@ package struct LogChanges: ProtobufMessage, Equatable {
   package var access: AccessChanges?
   /// Needs feature level 9.
   package var queues: [QueueChange] = []
+  /// Replaces `ReplicatedState.doubtedUntil`, unless it is 0. Needs feature level 11.
+  package var doubtedUntil: UInt64 = 0
 
   package init() {}
 
@@ -26,6 +28,7 @@ package struct LogChanges: ProtobufMessage, Equatable {
     FieldDescription(4, "bucket", .message, of: "raft.v1.BucketState"),
     FieldDescription(5, "access", .message, of: "raft.v1.AccessChanges"),
     FieldDescription(6, "queues", .message, of: "raft.v1.QueueChange", repeated: true),
+    FieldDescription(7, "doubted_until", .fixed64),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -37,6 +40,7 @@ package struct LogChanges: ProtobufMessage, Equatable {
       case .length(4): try reader.message(into: &bucket)
       case .length(5): try reader.message(into: &access)
       case .length(6): try reader.message(appendingTo: &queues)
+      case .fixed64(7): doubtedUntil = try reader.fixed64()
       default: try reader.skip(tag)
       }
     }
@@ -49,6 +53,7 @@ package struct LogChanges: ProtobufMessage, Equatable {
     writer.message(4, bucket)
     writer.message(5, access)
     writer.messages(6, queues)
+    writer.fixed64(7, doubtedUntil)
   }
 }
 

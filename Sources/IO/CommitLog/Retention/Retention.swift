@@ -329,6 +329,23 @@ extension LogEngine {
     }
   }
 
+  /// The offset after the default log's last record with a log time before `time`, or an earlier one if packs are missing.
+  package func endOfRecords(appendedBefore time: UInt64, reach: Reach) throws(CommitLogError)
+    -> UInt64
+  {
+    try consistently { (view) throws(CommitLogError) in
+      guard view.tail.lastLogTime >= time else { return view.tail.nextOffset }
+      let young: FrameHeader? = try view.firstFrame { $0.logTime >= time }?.header
+      if let young, young.index > view.firstIndex { return young.baseOffset }
+      var end: UInt64 = 0
+      _ = try view.firstPiece(ofDefault: true, packLoader(reach), skipsFaults: true) { piece in
+        if piece.part.logTime < time { end = max(end, piece.part.endOffset) }
+        return piece.part.logTime >= time
+      }
+      return end
+    }
+  }
+
   /// Index of the last entry that is in a closed segment.
   package var lastClosedIndex: UInt64 {
     let segments = currentView.segments

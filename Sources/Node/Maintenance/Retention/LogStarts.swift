@@ -10,6 +10,9 @@ package final class LogStarts<D: Disk>: Sendable {
   /// By the id of a log: the entry from which groups of several logs hold it, and its first offset from there on.
   private let groupHolds: Mutex<[UInt64: (index: UInt64, offset: UInt64)]> = Mutex([:])
 
+  /// The last result of `defaultOffset`.
+  private let firstYoung: Mutex<(time: UInt64, offset: UInt64)> = Mutex((0, 0))
+
   init(_ engine: LogEngine<D>) { self.engine = engine }
 
   /// The starts that the leader has to move. A run leaves out the logs that need the bucket; a `BucketJob` repeats it for those.
@@ -47,6 +50,20 @@ package final class LogStarts<D: Disk>: Sendable {
       guard (try? engine.checkpoints[last].modificationTime()) ?? .max < now - age else { return 0 }
     }
     return min(run.ages.lastAtStart, last)
+  }
+
+  /// An offset before which the default log's records have a log time before `time`.
+  func defaultOffset(from time: UInt64, reach: Reach) throws(CommitLogError) -> UInt64 {
+    if case let known = firstYoung.withLock({ $0 }), known.time == time { return known.offset }
+    do throws(CommitLogError) {
+      let offset: UInt64 = try engine.endOfRecords(appendedBefore: time, reach: reach)
+      firstYoung.withLock { $0 = (time, offset) }
+      return offset
+    } catch {
+      // Damage, or a bucket that fails, must not keep whole files from expiring.
+      guard error == .needsStore else { return 0 }
+      throw error
+    }
   }
 
   /// The last entry that no log needs, nor any entry before it.

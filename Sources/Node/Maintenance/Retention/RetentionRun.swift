@@ -35,12 +35,20 @@ package struct RetentionRun: Sendable {
   var deletions: DeletionTable?
   /// As `MaintenanceSettings.heldBackGrace`. Nil if no log gets a grace: below `FeatureLevel.retentionGraces`, or on full disks.
   var defaultGrace: UInt64?
+  /// As in `ReplicatedState`.
+  var doubtedUntil: UInt64
   /// In a `BucketJob`: the ids of the logs for which it repeats the run.
   var deferred: Set<UInt64>?
 
   var defaults: RetentionDefaults { basis.defaults }
   var retainsForCursors: Bool { defaults.retainsForCursors }
   var maxBytesForCursors: UInt64 { defaults.maxBytesForCursors }
+
+  /// As `TrustedStamps.oldestTime`, for a log with these settings.
+  func oldestTrustedTime(_ settings: LogSettings) -> UInt64 {
+    TrustedStamps.oldestTime(
+      forAge: defaults.limits(of: settings).age, at: now, doubtedUntil: doubtedUntil)
+  }
 
   /// What the default log keeps although its limits would remove it.
   var hold: RetentionHold? {

@@ -137,8 +137,10 @@ extension StartSearch {
   {
     let limits: Retention = run.defaults.limits(of: log.settings)
     let oldestTime: UInt64 = limits.oldestTime(at: run.now)
+    let oldestTrusted: UInt64 = run.oldestTrustedTime(log.settings)
     let kept: UInt64 = try first(of: log) { bytesAfter, time, index in
-      (limits.bytes == 0 || bytesAfter < limits.bytes) && (time >= oldestTime || index > lastOld)
+      (limits.bytes == 0 || bytesAfter < limits.bytes)
+        && (time >= oldestTime || index > lastOld && time >= oldestTrusted)
     }
     let records: Int64 = log.settings.retentionRecords
     guard records > 0 else { return kept }

@@ -93,6 +93,13 @@ final class StartSearch<D: Disk> {
     if byRecords > max(start.offset, run.start.offset) {
       start = starts.logStart(at: byRecords, applied: run.applied)
     }
+    let byTime: UInt64 = held(
+      before: try starts.defaultOffset(
+        from: run.oldestTrustedTime(run.settings), reach: reader.reach))
+    if byTime > max(start.offset, run.start.offset), byTime <= run.end {
+      let index: UInt64 = starts.logStart(at: byTime, applied: run.applied).index
+      start = LogStart(offset: byTime, index: index, cause: .age)
+    }
     if run.logs.wasUsed {
       // The default log's new start counts in the next run, when it is committed.
       let last = try starts.lastUnneeded(run)
@@ -112,8 +119,10 @@ final class StartSearch<D: Disk> {
   }
 
   /// The default log's first offset by its limit on records.
-  func firstKeptRecord() -> UInt64 {
-    let first = run.settings.firstKept(of: run.end)
+  func firstKeptRecord() -> UInt64 { held(before: run.settings.firstKept(of: run.end)) }
+
+  /// The default log's first offset if the records before `first` have expired.
+  private func held(before first: UInt64) -> UInt64 {
     guard let hold = run.hold, hold.offset < first else { return first }
     return engine.firstOffset(keeping: hold, before: first)
   }

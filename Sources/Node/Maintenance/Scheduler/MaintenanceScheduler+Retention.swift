@@ -32,7 +32,8 @@ extension MaintenanceScheduler {
       mayExpireIdleLogs: retention.mayExpireIdleLogs(at: facts.now),
       mayLackRecords: packing.mayLackRecords, began: facts.now, wallClock: facts.wallClock,
       deletions: facts.has(FeatureLevel.lateDeletedEnds) ? applied.deletions : nil,
-      defaultGrace: grantsGraces ? settings.heldBackGrace : nil)
+      defaultGrace: grantsGraces ? settings.heldBackGrace : nil,
+      doubtedUntil: facts.doubtedUntil)
   }
 
   func startRetention(_ facts: ReplicaFacts) -> MaintenanceStep {

@@ -13,6 +13,7 @@ extension Replica {
 
   func writeNoOperation(index: UInt64, term: UInt64, _ ticket: UInt64) {
     idleClock = IdleClock(electedAt: now)
+    stampWatch = StampWatch(isElected: true)
     // Raft ignores the kind of this entry, and never withdraws it. So all that this leader writes has the floor.
     let batch: FrameBatch =
       latest.featureLevel < settings.floor && !Mutant.leadsBelowFloor.isOn

@@ -31,6 +31,66 @@ import Testing
     #expect(group[1].applied.logs["a"]?.offsets == 1..<1)
   }
 
+  /// Gives both logs a limit of an hour.
+  private func limitLogs(of group: Group) throws -> Int {
+    group.run(milliseconds: 500)
+    let leader: Int = try #require(group.leader)
+    _ = group.finishUpgrade(leader)
+    let settings = LogSettings(retentionBytes: 0, retentionMs: 3_600_000)
+    _ = group.request(
+      .changeLog(LogRequest("a", .create(settings, ifNotExists: false))), of: leader)
+    group.configure(leader, settings)
+    return leader
+  }
+
+  /// Stops all servers for so many seconds, starts those in `numbers`, and returns their leader.
+  private func restart(_ numbers: [Int], of group: Group, after seconds: UInt64) throws -> Int {
+    group.run(milliseconds: 200)
+    for number in 1...group.disks.count { group.cutPower(number) }
+    for clock in group.clocks + group.steadyClocks { clock.now += seconds * Self.second }
+    for number in numbers { try group.start(number) }
+    group.run(milliseconds: 10_000) { group.leader != nil }
+    let leader: Int = try #require(group.leader)
+    for _ in 0..<3 { try group.applyRetention(leader) }
+    return leader
+  }
+
+  private func starts(of node: Int, in group: Group) -> [UInt64?] {
+    [group[node].applied.logs["a"]?.offsets.lowerBound, group[node].applied.start.offset]
+  }
+
+  @Test(arguments: [[1], [1, 2, 3]])
+  func `a record expires at most a tenth of its limit late, also after restarts`(servers: [Int])
+    throws
+  {
+    let group = try Group(servers.count)
+    var leader: Int = try limitLogs(of: group)
+    for pause: UInt64 in [1_800, 1_700] {
+      group.propose(leader, [1], to: "a")
+      group.propose(leader, [1])
+      leader = try restart(servers, of: group, after: pause)
+      #expect(starts(of: leader, in: group) == [0, 0])
+    }
+    leader = try restart(servers, of: group, after: 440)
+    #expect(starts(of: leader, in: group) == [1, 1])
+  }
+
+  @Test func `log times of two servers that disagree expire nothing early after a restart`() throws
+  {
+    let group = try Group()
+    _ = try limitLogs(of: group)
+    _ = try restart([1, 2, 3], of: group, after: 7_200)
+    group.clocks[0].now -= 7_000 * Self.second
+    var leader: Int = try restart([1, 2], of: group, after: 7_000)
+    group.propose(leader, [1], to: "a")
+    group.propose(leader, [1])
+    #expect(group[leader].applied.doubtedUntil == .max)
+    leader = try restart([2, 3], of: group, after: 10)
+    #expect(starts(of: leader, in: group) == [0, 0])
+    leader = try restart([2, 3], of: group, after: 3_900)
+    #expect(starts(of: leader, in: group) == [1, 1])
+  }
+
   @Test func `the age of an entry is never too high, and at most an eighth too low`() {
     var ages = EntryAges()
     let last: UInt64 = 100_000
