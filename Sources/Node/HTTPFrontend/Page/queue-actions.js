@@ -12,7 +12,7 @@ const CHANGES = {
   Discard: { state: "dead", will: "permanently delete", done: "Discarded", isLoss: true, about: "A discarded job is deleted with its record." },
   Purge: {
     state: "unfinished", will: "permanently delete", done: "Purged", isLoss: true,
-    about: "Purged jobs are deleted, and their ids are free again. Running ones are not stopped. Later jobs, workers, settings and schedules stay.",
+    about: "Purged jobs are deleted, and their ids are free again. Workers stop running ones if they can. Later jobs, workers, settings and schedules stay.",
   },
 };
 
@@ -84,7 +84,7 @@ export function cancel(queue, job) {
   async function preview() {
     const now = await call("Queues/GetJob", { queue, offset });
     if (!now.record) throw hasEnded();
-    const running = now.state === "JOB_RUNNING" ? " It is running: its worker is not stopped, but its outputs are not stored." : "";
+    const running = now.state === "JOB_RUNNING" ? " It is running: its worker stops it if it can, and its outputs are not stored." : "";
     return { text: `${queue} will delete the ${jobName(job)}.${running}`, isLoss: true };
   }
   async function run() {
