@@ -1,4 +1,4 @@
-"""The commands of install.md, events.md and the guide work, as do the Python workers of the README and queues.md."""
+"""The commands of install.md, events.md and the guide work, as do the Python samples of the README and queues.md."""
 
 # test:
 
@@ -20,17 +20,31 @@ def marked(page, needed):
     return commands
 
 
-def python_block(page: str, prelude: str) -> str:
-    """A command that runs the page's first Python block, with short delays."""
+def python_block(page: str, prelude: str, number: int = 0) -> str:
+    """A command that runs one of the page's Python blocks, with short delays."""
     blocks = manual.BLOCK.findall((servers.REPOSITORY / page).read_text())
-    code = next(text for _, language, text in blocks if language == "python").replace("delay=600", "delay=0.1")
+    code = [text for _, language, text in blocks if language == "python"][number].replace("delay=600", "delay=0.1")
     library = servers.REPOSITORY / "Sources/Client/Python"
-    return shlex.join(["env", f"PYTHONPATH={library}", sys.executable, "-c", f"import distlog\n{prelude}\n{code}"])
+    return shlex.join(["env", f"PYTHONPATH={library}", sys.executable, "-u", "-c", f"import distlog\n{prelude}\n{code}"])
 
 
-def python_worker(page: str) -> str:
+def python_worker(page: str, number: int = 0) -> str:
     """Its `send` writes to the log "sent"."""
-    return python_block(page, "def send(value): distlog.Client().produce(value, log='sent')") + " & worker=$!"
+    prelude = "client = distlog.Client()\ndef send(value): client.produce(value, log='sent')"
+    return python_block(page, prelude, number) + " & worker=$!"
+
+
+@check
+def the_readme_follows_a_log_and_guards_an_entity(folder):
+    with manual.dev(folder, ".build/debug/distlogd dev --nodes 1"), manual.Terminal(folder) as terminal:
+        terminal.run("source distlog-dev/context.sh")
+        terminal.run(python_block("README.md", ""), until="0 b'tea for Ada'\n")
+        with manual.Terminal(folder) as writer:
+            writer.run("source distlog-dev/context.sh; distlog-client produce --log orders rice")
+            terminal.run(":", until="1 b'rice'\n")
+            for _ in range(2):
+                writer.run(python_block("README.md", "client = distlog.Client()", 1))
+            equal(writer.run("distlog-client consume accounts --format '%k %v' 2> /dev/null"), "ada opened\n")
 
 
 @check
@@ -38,7 +52,7 @@ def the_python_workers_handle_their_jobs(folder):
     stop = "kill $worker; wait $worker || true"
     with manual.dev(folder, ".build/debug/distlogd dev --nodes 1"), manual.Terminal(folder) as terminal:
         terminal.run("source distlog-dev/context.sh; distlog-client log create sent; distlog-client log create audit")
-        printed = terminal.run(f"{python_worker('README.md')}\ndistlog-client consume sent --follow -n 1; {stop}")
+        printed = terminal.run(f"{python_worker('README.md', 2)}\ndistlog-client consume sent --follow -n 1; {stop}")
         true("ada@example.com\n" in printed, f"the README's job is not in {printed}")
         terminal.run("distlog-client queue delete emails --yes; distlog-client queue create emails\n"
                      "distlog-client produce --log emails --id welcome-17 body")
