@@ -106,7 +106,13 @@ def only_a_prometheus_that_logs_in_gets_the_metrics(reader: Reader) -> None:
 @check
 def a_worker_makes_a_dead_letter_that_the_user_on_call_redrives(reader: Reader) -> None:
     shutil.copytree(servers.REPOSITORY / "Examples/http-workers", reader.folder / "Examples/http-workers")
-    reader.follow("worker")
+    # The page's commands are for a new development cluster, and the last one runs until Ctrl-C.
+    worker, console = (manual.steps(f"docs/{name}.md")[0].commands for name in ("http-workers", "page"))
+    worker = re.sub(r"(?m)^(source|distlog-client (log create orders|consume)) .*\n", "", worker)
+    worker = worker.replace("distlog-dev/certs", "prod/admin").replace("127.0.0.1:{8501,8502,8503}", "10.0.0.{1,2,3}:8080")
+    reader.admin.run(reader.local(worker))
+    reader.admin.run("""echo '{"id": 2}' | distlog-client produce --log orders""")  # the worker rejects it
+    reader.admin.run(f"{console.strip()} > prod/oncall.password")
     login = "--user oncall --password-file prod/oncall.password"
     within(20, lambda: '{"order":1,"cents":500}' in reader.attempt(f"consume invoices {login}"), "the first order is billed")
     within(20, lambda: "1 to redrive" in reader.attempt(f"group show billing {login}"), "the second is a dead letter")
