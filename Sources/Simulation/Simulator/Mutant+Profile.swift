@@ -18,7 +18,7 @@ extension Mutant {
     case .delaysBeginByClusterTime, .notesTakeAllRoom: 3
     case .historyKeepsTransactions, .snapshotWithoutLeases, .newLeaderSkipsJobs: 4
     case .transactionsJudgedByApplied: 5
-    case .falseStampsStay, .endNeedsSpace: 9
+    case .falseStampsStay, .endNeedsSpace, .lateSurveyCounted: 9
     case .falseScheduleTimesStay, .snapshotOverNewerLog: 10
     case .cursorsJudgedByApplied, .removesWhatOtherLogsNeed, .atomicAppendInPieces,
       .fetchedCountsAsCurrent, .snapshotBeforeFetch, .snapshotWithoutUsers, .usersJudgedByApplied:

@@ -182,7 +182,7 @@ extension Simulation {
   }
 
   private func checkCount(of log: NamedLog, _ reader: LogReader<SimulatedDisk>) throws {
-    var (cursor, count): (LogCursor, Int) = (LogCursor(nextOffset: 0), 0)
+    var (cursor, count): (LogCursor, Int) = (LogCursor(nextOffset: log.offsets.lowerBound), 0)
     while try reader.read(
       &cursor, of: log.parts, limit: .max, maxRecords: .max, maxBytes: .max, { count += $0.count })
       == .run

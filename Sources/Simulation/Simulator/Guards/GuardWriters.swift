@@ -88,6 +88,8 @@ struct GuardWriters {
     var origin: GuardOrigin = GuardOrigin(
       offset: random.oneIn(8) ? 0 : end - min(end, random.below(4)))
     if random.oneIn(2) { (origin.log, origin.history) = (log.id, state.histories.current) }
+    // A real guard of a deleted log seldom has an offset that the new one has reached.
+    if random.oneIn(50) { origin.log = log.id + 1 }
     return origin
   }
 
