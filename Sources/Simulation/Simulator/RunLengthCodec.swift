@@ -2,8 +2,9 @@ import CommitLog
 
 /// Compresses the packs of simulated servers. Two equal bytes are followed by the number of further ones.
 struct RunLengthCodec: BlockCodec {
-  func compress(_ bytes: UnsafeRawBufferPointer, into target: UnsafeMutableRawBufferPointer) -> Int?
-  {
+  func compress(
+    _ bytes: UnsafeRawBufferPointer, into target: UnsafeMutableRawBufferPointer, frameBytes: Int
+  ) -> Int? {
     var (read, written): (Int, Int) = (0, 0)
     while read < bytes.count {
       var count: Int = 1
@@ -32,4 +33,6 @@ struct RunLengthCodec: BlockCodec {
     }
     return written == target.count
   }
+
+  func frames(with wanted: Range<Int>, after start: UnsafeRawBufferPointer) -> BlockFrames? { nil }
 }

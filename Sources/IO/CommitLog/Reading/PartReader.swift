@@ -18,17 +18,18 @@ final class PartReader<D: Disk> {
     init(_ index: UInt64) { self.index = index }
   }
 
-  /// The entry of a part, and the address of its records in memory.
-  typealias Source = (entry: UInt64, records: Int)
+  /// The entry of a part, the address of its records in memory, and their position in the segment if one has them.
+  typealias Source = (entry: UInt64, records: Int, position: UInt64)
 
   let engine: LogEngine<D>
   let slots: PartLoader<D>
   let loader: PackLoader<D.File>
   /// The part from which the last read took its records.
   var lastPart: PartHeader = .init()
-  private(set) var lastSource: Source = (0, 0)
-  /// For a record that is read by its `RecordAddress`.
+  private(set) var lastSource: Source = (0, 0, 0)
+  /// For a record that is read by its `RecordAddress`, from a segment and from a pack.
   private(set) lazy var single: ReadRegion = ReadRegion(capacity: 0)
+  private(set) lazy var packed: PackedRecordLoader<D.File> = PackedRecordLoader()
   /// The block that was last used, unless it is large.
   private var block: (headers: BlockHeaders, content: RecordBuffer)?
 
@@ -54,8 +55,11 @@ final class PartReader<D: Disk> {
       }
       defer { withExtendedLifetime(owner) {} }
       let part: PartHeader = lastPart
-      lastSource = (cursor.entry, Int(bitPattern: records.baseAddress))
-      if case .linked(_, let link) = location { lastSource.entry = link.index }
+      lastSource = (cursor.entry, Int(bitPattern: records.baseAddress), 0)
+      if case .linked(let slot, let link) = location {
+        lastSource.entry = link.index
+        lastSource.position = slot.region.start + UInt64(part.recordsStart)
+      }
       let hasRead: Bool = try cursor.read(
         records, of: part, without: tree.removed, limit: end, max(1, maxRecords), maxBytes, body)
       if case .linked(let slot, let link) = location {

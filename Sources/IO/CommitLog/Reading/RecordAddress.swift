@@ -1,11 +1,14 @@
 /// Where a record of a named log was found. With it, the record takes one read instead of a search and a whole part.
 ///
-/// A committed frame never changes, so an address stays true while a segment has the entry. After packing, only `entry` helps.
+/// A committed frame never changes, and a pack keeps the records of a part together. So an address stays true until a pack
+/// drops some of them. After that, and in the bucket, only `entry` helps.
 package struct RecordAddress: Sendable, Equatable {
   package var entry: UInt64
-  /// Bytes between the start of the frame and the record.
+  /// In the store of the entry's segment.
   package var position: UInt32 = 0
-  /// 0 if only the entry is known: the record was read from a sorted pack, or decoded from a batch.
+  /// Bytes between the first record of its part and the record.
+  package var inPart: UInt32 = 0
+  /// 0 if only the entry is known: its part lacks removed records, or is a batch.
   package var length: UInt32 = 0
   /// CRC-32C of the record, which includes its offset.
   package var checksum: UInt32 = 0
@@ -25,16 +28,16 @@ extension LogReader {
     ) { run in
       let (part, source): (PartHeader, PartReader<D>.Source) = (parts.lastPart, parts.lastSource)
       // A run with gaps is a copy.
-      let skipped: Int = Int(bitPattern: run.bytes.baseAddress) - source.records
+      var skipped: Int = Int(bitPattern: run.bytes.baseAddress) - source.records
       let isInFrame: Bool =
-        part.batch == nil && !part.isDetached && (0..<part.contentBytes).contains(skipped)
-      var position: Int = Int(part.position) + part.recordsStart + skipped
+        part.batch == nil && !part.isCut && (0..<part.contentBytes).contains(skipped)
       for record in StoredRecords(run) {
         var address: RecordAddress = RecordAddress(entry: source.entry)
         if isInFrame {
-          (address.position, address.length) = (UInt32(position), UInt32(record.field.count))
+          address.position = UInt32(clamping: source.position + UInt64(skipped))
+          (address.inPart, address.length) = (UInt32(skipped), UInt32(record.field.count))
           address.checksum = CRC32C.checksum(record.field)
-          position += record.field.count
+          skipped += record.field.count
         }
         body(record, address)
       }
@@ -50,7 +53,9 @@ extension LogReader {
   ) throws(CommitLogError) -> ReadOutcome {
     guard !log.removed.contains(offset) else { return .atEnd }
     let view: LogView<D.File> = engine.currentView
-    if let field = load(address, view, reach: min(reach, self.reach)) {
+    if let field = try? load(offset, at: address, of: log.log, view, reach: min(reach, self.reach)),
+      CRC32C.checksum(field) == address.checksum
+    {
       StoredRecords(RecordRun(field, offset..<offset + 1)).forEach(body)
       return .run
     }
@@ -67,23 +72,22 @@ extension LogReader {
     }
   }
 
-  /// The verified record from its segment, valid until the next call; nil if the address does not lead to it.
-  private func load(_ address: RecordAddress, _ view: LogView<D.File>, reach: Reach)
-    -> UnsafeRawBufferPointer?
-  {
+  /// The bytes at the address, valid until the next call; nil if it does not lead to any.
+  private func load(
+    _ offset: UInt64, at address: RecordAddress, of log: UInt64, _ view: LogView<D.File>,
+    reach: Reach
+  ) throws(CommitLogError) -> UnsafeRawBufferPointer? {
     let length: Int = Int(address.length)
-    guard (1...PartLoader<D>.largeBytes).contains(length), address.entry >= view.firstIndex,
-      !view.isClosed
-    else { return nil }
+    guard (1...PartLoader<D>.largeBytes).contains(length), !view.isClosed else { return nil }
+    guard address.entry >= view.firstIndex else {
+      guard reach != .memory, let pack = try view.pack(ofIndex: address.entry), !pack.isRemote
+      else { return nil }
+      return try parts.packed.load(offset, at: address, of: log, in: pack, parts.loader)
+    }
     let segment: Segment<D.File> = view.segments[view.segment(ofIndex: address.entry)]
-    guard let frame = segment.index[Int(address.entry - segment.firstIndex), reach: reach],
-      frame.position < segment.end
-    else { return nil }
     let target: UnsafeMutableRawBufferPointer = parts.single.scratch(length)
-    let start: UInt64 = frame.position + UInt64(address.position)
-    guard (try? segment.store.read(into: target, at: start, reach: reach)) == length,
-      CRC32C.checksum(UnsafeRawBufferPointer(target)) == address.checksum
-    else { return nil }
-    return UnsafeRawBufferPointer(target)
+    let count: Int? = try segment.store.read(
+      into: target, at: UInt64(address.position), reach: reach)
+    return count == length ? UnsafeRawBufferPointer(target) : nil
   }
 }

@@ -45,7 +45,7 @@ package final class RecordCache: Sendable {
       /// Of a log.
       case gathered
       /// Of a pack and a place in it.
-      case directory, headers, content, links, merged
+      case directory, marks, headers, content, links, merged
     }
 
     let kind: Kind
@@ -62,7 +62,7 @@ package final class RecordCache: Sendable {
     var value: CachedValue
     /// Includes the entry.
     let bytes: Int
-    /// Whether it takes a scan of a whole pack to make, so that it stays while there is room.
+    /// Whether it takes far more bytes to make than it has, so that it stays while there is room.
     let isCostly: Bool
     /// Since the last `evictIdle`.
     var wasUsed: Bool = true
@@ -135,7 +135,8 @@ package final class RecordCache: Sendable {
         return known
       }
       let entry: Entry = Entry(
-        value: value, bytes: value.memoryBytes + 256, isCostly: key.kind == .links)
+        value: value, bytes: value.memoryBytes + 256,
+        isCostly: key.kind == .links || key.kind == .marks)
       state.grow(by: entry.bytes - reserved)
       state.entries[key] = entry
       state.order.append(key)

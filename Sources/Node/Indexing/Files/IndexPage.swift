@@ -5,7 +5,7 @@ import Protobuf
 ///
 ///     page:  CRC-32C of the rest (4), size of the groups, groups, zeros
 ///     group: hash (8), size of the rows, rows
-///     row:   offset, entry, length; unless the length is 0, position and CRC-32C (4)
+///     row:   offset, entry, length; unless the length is 0, position, place in the part, and CRC-32C (4)
 ///
 /// Numbers without a size are varints. A row's offset and entry count from those of the row before it in its group.
 enum IndexPage {
@@ -14,7 +14,7 @@ enum IndexPage {
   /// Fills one page after the other.
   final class Encoder {
     /// The checksum, the sizes of the groups and of the last group, that group's hash, and one row.
-    private static let mostOverhead: Int = 4 + 2 + 2 + 8 + (10 + 10 + 5 + 5 + 4)
+    private static let mostOverhead: Int = 4 + 2 + 2 + 8 + (10 + 10 + 5 + 5 + 5 + 4)
 
     private var groups: WireWriter = WireWriter()
     private var rows: WireWriter = WireWriter()
@@ -34,6 +34,7 @@ enum IndexPage {
       rows.rawVarint(UInt64(row.address.length))
       if row.address.length > 0 {
         rows.rawVarint(UInt64(row.address.position))
+        rows.rawVarint(UInt64(row.address.inPart))
         withUnsafeBytes(of: row.address.checksum.littleEndian) { rows.raw($0) }
       }
       last = row
@@ -103,6 +104,7 @@ enum IndexPage {
       address.length = try rows.uint32()
       if address.length > 0 {
         address.position = try rows.uint32()
+        address.inPart = try rows.uint32()
         address.checksum = try rows.fixed32()
       }
       body(IndexRow(hash: hash, offset: offset, address: address))

@@ -175,7 +175,7 @@ final class DirectoryPage: CachedValue, @unchecked Sendable {
 final class BlockHeaders: CachedValue, @unchecked Sendable {
   let pieces: [Piece]
   /// Where the content of each begins, and where the last one ends.
-  private let starts: [Int]
+  let starts: [Int]
 
   override var memoryBytes: Int { pieces.capacity * (MemoryLayout<Piece>.stride + 8) }
 

@@ -5,7 +5,8 @@ struct SortedEncoder: PackEncoder {
   private static let manyPieces: Int = 32 << 10
   private static let maxBlockPieces: Int = 512
   private static let sharedBlockBytes: Int = 6 << 10
-  /// A history decompresses a block for each of its records.
+  /// For each of its records, a history parses the headers of a block, and decompresses a frame.
+  private static let indexedFrameBytes: Int = 8 << 10
   private static let indexedBlockBytes: Int = 16 << 10
 
   private let codec: (any BlockCodec)?
@@ -116,22 +117,27 @@ struct SortedEncoder: PackEncoder {
         isPrecompressed = false
       }
     }
+    let isIndexed: Bool = logs?.records(last.part.log)?.isIndexed == true
+    let frames: Int = isIndexed ? max(1, size / Self.indexedFrameBytes) : 1
+    let frameBytes: Int = (size + frames - 1) / frames
     return PackBlock(
       last: last, logs: pieces[numbers[0]].piece.part.log...last.part.log, entries: low...high,
       maxTimestamp: highest,
       headers: try write(headers, output),
-      content: try write(isPrecompressed ? raw : compressed(raw) ?? raw, output), rawBytes: size)
+      content: try write(isPrecompressed ? raw : compressed(raw, frameBytes) ?? raw, output),
+      rawBytes: size)
   }
 
   /// Nil unless that saves a sixteenth.
-  private func compressed(_ raw: [UInt8]) -> [UInt8]? {
+  private func compressed(_ raw: [UInt8], _ frameBytes: Int) -> [UInt8]? {
     guard let codec, raw.count >= 64 else { return nil }
     let most: Int = raw.count - raw.count / 16
     let result: [UInt8] = Array(unsafeUninitializedCapacity: most) { target, count in
       count =
         raw.withUnsafeBytes {
           codec.compress(
-            $0, into: UnsafeMutableRawBufferPointer(start: target.baseAddress, count: most))
+            $0, into: UnsafeMutableRawBufferPointer(start: target.baseAddress, count: most),
+            frameBytes: frameBytes)
         } ?? 0
     }
     return result.isEmpty ? nil : result
