@@ -38,7 +38,7 @@ package protocol ReplicaAccess: AnyObject, Sendable {
   var hasAnsweredForOtherLogs: Bool { get }
   var noticeWaiver: NoticeWaiver { get }
   func log(id: UInt64) -> NamedLog?
-  func linearizableEnd() async -> UInt64?
+  func linearizableEnd(then done: @escaping @Sendable (UInt64?) -> Void)
   func cursor(named name: String, of log: UInt64) async -> CursorState?
   func cursors(_ prefix: String, after: String, of log: UInt64, limit: Int) async -> [CursorState]
   func cursors(of logs: [UInt64], limit: Int) async -> [[CursorState]]
@@ -72,4 +72,10 @@ package protocol ReplicaAccess: AnyObject, Sendable {
   func failure(of outcome: CommandOutcome) -> LogFailure?
   /// Has the leader run a call. Returns nil if nothing was changed, and the caller should try again.
   func runOnLeader(_ call: ForwardedCall) async -> Result<[UInt8], ErrorReport>?
+}
+
+extension ReplicaAccess {
+  package func linearizableEnd() async -> UInt64? {
+    await withCheckedContinuation { caller in linearizableEnd { caller.resume(returning: $0) } }
+  }
 }

@@ -108,22 +108,21 @@ extension ReplicaRunner {
     return nil
   }
 
-  /// Asks the leader where the committed records end, for a linearizable read. Returns that offset when this server has
-  /// all records below it, or nil if no leader could be asked.
-  package func linearizableEnd() async -> UInt64? {
+  /// Asks the leader where the committed records end, for a linearizable read.
+  /// - Parameter done: gets that offset when this server has all records below it, or nil if no leader could be asked. It is
+  ///   called in the middle of the replica's work, so it may only pass that on.
+  package func linearizableEnd(then done: @escaping @Sendable (UInt64?) -> Void) {
     let mark = forwarded.mark
-    let end: UInt64? = await withCheckedContinuation { continuation in
-      eventLoop.execute { [self] in
-        // A new leader answers only after its first commit, which must not be awaited while space lacks.
-        if !replica.core.hasCommittedInTerm, replica.spaceShortage != nil {
-          return continuation.resume(returning: nil)
-        }
-        guard let id = requests.add(continuation) else { return }
-        step { replica.handle(.read(id: id), at: $0) }
+    onLoop { [self] in
+      // A new leader answers only after its first commit, which must not be awaited while space lacks.
+      if !replica.core.hasCommittedInTerm, replica.spaceShortage != nil { return done(nil) }
+      let reader = PendingRequests.Reader { [self] end in
+        if end != nil { forwarded.caughtUp(with: mark) }
+        done(end)
       }
+      guard let id = requests.add(reader) else { return }
+      step { replica.handle(.read(id: id), at: $0) }
     }
-    if end != nil { forwarded.caughtUp(with: mark) }
-    return end
   }
 
   /// The cursor as of the last applied log entry; nil if there is none. Any thread.

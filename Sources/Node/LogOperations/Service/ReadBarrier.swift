@@ -28,9 +28,11 @@ final class ReadBarrier {
   private func catchUp() {
     let reads = UncheckedBox(linearizableReads)
     linearizableReads = []
-    Task { [runner, eventLoop] in
-      let error: OperationError? = await runner.linearizableEnd() == nil ? runner.readRefusal : nil
-      eventLoop.execute { for done in reads.value { done(error) } }
+    runner.linearizableEnd { [runner, eventLoop] end in
+      eventLoop.execute {
+        let error: OperationError? = end == nil ? runner.readRefusal : nil
+        for done in reads.value { done(error) }
+      }
     }
   }
 

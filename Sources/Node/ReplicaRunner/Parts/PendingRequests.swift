@@ -7,7 +7,7 @@ import Serving
 /// end while it starts. Confined to one event loop.
 final class PendingRequests {
   struct CommandCaller { let answer: (CommandOutcome) -> Void }
-  typealias Reader = CheckedContinuation<UInt64?, Never>
+  struct Reader { let answer: (_ end: UInt64?) -> Void }
 
   /// Running many commands at once would block the event loop.
   static let maxRunning = 64
@@ -64,7 +64,7 @@ final class PendingRequests {
   /// Returns the read's id; nil if the reader has its answer already.
   func add(_ reader: Reader) -> UInt64? {
     guard !isAbandoned else {
-      reader.resume(returning: nil)
+      reader.answer(nil)
       return nil
     }
     lastID += 1
@@ -73,7 +73,7 @@ final class PendingRequests {
   }
 
   func resolve(read id: UInt64, end: UInt64?) {
-    reads.removeValue(forKey: id)?.resume(returning: end)
+    reads.removeValue(forKey: id)?.answer(end)
   }
 
   /// Whether more than `limit` reads wait. True at most once a minute.

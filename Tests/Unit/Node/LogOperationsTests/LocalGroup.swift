@@ -34,8 +34,8 @@ final class LocalGroup: ReplicaAccess {
   var isLeader: Bool { role.leader == nil }
   var longestElection: Duration { .seconds(60) }
 
-  func linearizableEnd() async -> UInt64? {
-    role.reachesLeader ? await runner.linearizableEnd() : nil
+  func linearizableEnd(then done: @escaping @Sendable (UInt64?) -> Void) {
+    role.reachesLeader ? runner.linearizableEnd(then: done) : done(nil)
   }
 
   func request(_ command: Command, by rights: CallRights?) async -> CommandOutcome {

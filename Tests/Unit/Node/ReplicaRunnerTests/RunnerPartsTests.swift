@@ -116,14 +116,10 @@ import Testing
     #expect(ended == [1, 2, 3])
   }
 
-  @Test func `too many waiting reads are reported once`() async {
+  @Test func `too many waiting reads are reported once`() {
     let requests = PendingRequests()
-    var reports: [Bool] = []
-    _ = await withCheckedContinuation { (reader: PendingRequests.Reader) in
-      _ = requests.add(reader)
-      reports = [1, 0, 0].map { requests.shouldReportReads(over: $0) }
-      requests.abandon(term: 1, index: 1)
-    }
+    _ = requests.add(.init { _ in })
+    let reports: [Bool] = [1, 0, 0].map { requests.shouldReportReads(over: $0) }
     #expect(reports == [false, true, false])
   }
 
@@ -140,7 +136,8 @@ import Testing
       outcomes.append(outcome)
     }
     #expect(outcomes == [.unknown(term: 3, index: 9), .refused(.raft(.notLeader(nil)))])
-    let end = await withCheckedContinuation { _ = requests.add($0) }
-    #expect(end == nil)
+    var ends: [UInt64?] = []
+    _ = requests.add(.init { ends.append($0) })
+    #expect(ends == [nil])
   }
 }
