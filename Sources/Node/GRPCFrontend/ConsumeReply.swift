@@ -2,12 +2,12 @@ import CommitLog
 import GRPCWire
 import LogAPI
 import LogOperations
+import Protobuf
 import RPC
 
 /// Builds the responses to Consume and ConsumeStream. Stored records already have the encoding of the response's field
 /// `records`, so they are copied as they are, and a few numbers are added. If the client wants one record per message,
-/// the record goes into the field `record`, which differs only in the tag byte. Records are decoded only for a
-/// filtered read.
+/// the record goes into the field `record`, which differs only in the tag byte.
 struct ConsumeReply: ReadReply {
   private typealias Position = LogSource.Position
 
@@ -112,7 +112,7 @@ struct ConsumeReply: ReadReply {
   }
 
   /// Sends the records that passed a filter.
-  private func send(_ records: [LogAPI.Record], of batch: LogSource.Batch, on call: ServerCall) {
+  private func send(_ records: [FilteredRecord], of batch: LogSource.Batch, on call: ServerCall) {
     let (next, position): (UInt64, Position) = (batch.next, batch.position)
     var response = ConsumeResponse()
     response.endOffset = position.offsets.upperBound
@@ -122,22 +122,36 @@ struct ConsumeReply: ReadReply {
     response.partitions = position.partitions
     response.guard = batch.guard
     guard isSingle else {
-      response.records = records
       response.complete = reportsEnd && batch.isComplete
       response.nextOffset = next
       response.history = position.history(before: next)
-      return call.send(response)
+      return send(records, as: 8, before: response, on: call)
     }
     for record in records {
-      response.record = record
       let isLast: Bool = reportsEnd && record.offset == records.last?.offset
       response.nextOffset = isLast ? next : isBackward ? record.offset : record.offset + 1
       response.complete = isLast && batch.isComplete
       if !isBackward { response.guard?.offset = response.nextOffset }
       response.history = position.history(before: response.nextOffset)
-      call.send(response)
+      send([record], as: 2, before: response, on: call)
       // Only the first message reports lost records.
       response.lostRecords = 0
+    }
+  }
+
+  /// Sends one message with these records in a field, and with the other fields of `rest`.
+  private func send(
+    _ records: [FilteredRecord], as field: UInt64, before rest: ConsumeResponse, on call: ServerCall
+  ) {
+    let end: [UInt8] = rest.serialized()
+    call.send(capacity: records.reduce(end.count + 12) { $0 + 6 + $1.bytes.count }) { buffer in
+      var writer: ResponseWriter = ResponseWriter(buffer)
+      for record in records {
+        writer.length(field: field, record.bytes.count)
+        record.bytes.withUnsafeBytes { writer.bytes($0) }
+      }
+      end.withUnsafeBytes { writer.bytes($0) }
+      return writer.count
     }
   }
 

@@ -8,7 +8,7 @@ import Terms
 final class FilteredRead {
   /// The result of a step.
   struct Found {
-    let records: [LogAPI.Record]
+    let records: [FilteredRecord]
     let unsearched: Range<UInt64>
     /// The lowest offset that the step has passed, or would have.
     let lowest: UInt64
@@ -68,7 +68,8 @@ final class FilteredRead {
       (search, isLong) = (step.search, step.search.progress == .full)
       let rest: Range<UInt64> = search.unsearched
       found = Found(
-        records: search.takeMatches().map(record), unsearched: rest,
+        records: search.takeMatches().map { FilteredRecord($0, omitsValue: omitsValues) },
+        unsearched: rest,
         lowest: search.isBackward && !rest.isEmpty ? rest.upperBound : offsets.lowerBound,
         start: applied.isIndexed ? nil : applied.offsets.lowerBound, failure: step.failure,
         delivery: delivery)
@@ -77,12 +78,6 @@ final class FilteredRead {
   }
 
   func countDelivered(_ records: Int) { remaining -= UInt64(records) }
-
-  private func record(_ match: TermSearch.Match) -> LogAPI.Record {
-    var record: LogAPI.Record = match.decoded
-    if omitsValues { record.value = [] }
-    return record
-  }
 
   private func findStop(
     at time: UInt64, in offsets: Range<UInt64>, of log: LogHandle,

@@ -14,7 +14,7 @@ package final class LogSource: ReadSource {
     /// Borrowed, as they are stored.
     case stored(RecordRun)
     /// Those that passed the filter.
-    case filtered([LogAPI.Record])
+    case filtered([FilteredRecord])
   }
 
   package struct Batch {
@@ -441,7 +441,7 @@ package final class LogSource: ReadSource {
       Batch(
         records: .filtered(found.records), position: reportPosition(), next: resumeOffset,
         guard: self.guard, isComplete: hasReportedEnd))
-    found.delivery?.sent(found.records)
+    found.delivery?.sent(found.records.map(\.decoded))
     return .more
   }
 

@@ -83,7 +83,7 @@ extension TestServer {
       let values: [[UInt8]] =
         switch batch.records {
         case .stored(let run): run.decoded.map(\.value)
-        case .filtered(let records): records.map(\.value)
+        case .filtered(let records): records.map { $0.withView { [UInt8]($0.value) } }
         }
       let lost = batch.position.lost > 0 ? ["lost \(batch.position.lost)"] : []
       return lost + values.map { String(decoding: $0, as: UTF8.self) }
