@@ -182,8 +182,16 @@ struct RequiredAction {
   /// The bits of these actions.
   let bits: UInt32
 
+  /// By the number of the method. Each guarded write looks one up.
+  private static let all: [RequiredAction?] = LogMethod.allCases.map { RequiredAction(parsing: $0) }
+
   /// Returns nil if every caller may call the method.
   init?(of method: LogMethod) {
+    guard let known = Self.all[method.rawValue] else { return nil }
+    self = known
+  }
+
+  private init?(parsing method: LogMethod) {
     guard !method.actions.isEmpty else { return nil }
     actions = method.actions.map { name in
       guard let action = Action(exactly: name) else {

@@ -161,7 +161,7 @@ package final class Appender: @unchecked Sendable {
 
   private func guardedBatch() throws(OperationError) -> AppendBatch {
     guard !guarded.isFull else { throw OperationError(.overloaded(limit: GuardedAppends.maxBytes)) }
-    return emptyBatch()
+    return guarded.takeSpare() ?? newBatch()
   }
 
   private func begin(guarded batch: AppendBatch, for caller: any AppendCaller) {
@@ -375,8 +375,10 @@ package final class Appender: @unchecked Sendable {
     return nextBatch(isStream: isStream)
   }
 
-  private func emptyBatch() -> AppendBatch {
-    spares.popLast() ?? AppendBatch { [weak loop] in loop?.appender.takeBack($0, term: $1) }
+  private func emptyBatch() -> AppendBatch { spares.popLast() ?? newBatch() }
+
+  private func newBatch() -> AppendBatch {
+    AppendBatch { [weak loop] in loop?.appender.takeBack($0, term: $1) }
   }
 
   private func nextBatch(isStream: Bool) -> AppendBatch {
@@ -416,7 +418,8 @@ package final class Appender: @unchecked Sendable {
     guard eventLoop.inEventLoop else {
       return eventLoop.execute { self.takeBack(batch, term: term) }
     }
-    if !guarded.isEmpty, let write = guarded[batch] {
+    let write: GuardedAppend? = guarded.isEmpty ? nil : guarded[batch]
+    if let write {
       guard !write.goesOn() else { return }
       guarded.remove(write)
     }
@@ -427,12 +430,14 @@ package final class Appender: @unchecked Sendable {
           requests: batch.count, queued: batch.writtenAt - min(batch.writtenAt, batch.receivedAt),
           committed: now - min(now, batch.writtenAt)))
     }
-    guard let rest = batch.answerAtOnce(term: term) else { return recycle(batch) }
-    batch.answerFairly(rest, term: term) { self.recycle(batch) }
+    let isGuarded: Bool = write != nil
+    guard let rest = batch.answerAtOnce(term: term) else { return recycle(batch, isGuarded) }
+    batch.answerFairly(rest, term: term) { self.recycle(batch, isGuarded) }
   }
 
-  private func recycle(_ batch: AppendBatch) {
+  private func recycle(_ batch: AppendBatch, _ isGuarded: Bool) {
     tracer?.answered(batch)
+    guard !isGuarded else { return guarded.recycle(batch) }
     batch.reset()
     if spares.count < 4 { spares.append(batch) }
   }

@@ -29,9 +29,10 @@ final class GuardedAppend: TailWaiter {
   }
 
   func start() {
-    guard loop.core.runner.logs.featureLevel < FeatureLevel.version2,
+    let state: CommittedLogs = loop.core.runner.logs
+    guard state.featureLevel < FeatureLevel.version2,
       let guarded = batch.atomicRequests.first(where: { $0.check?.hasGuards == true })
-    else { return search() }
+    else { return search(in: state) }
     let log: String = guarded.log ?? LogName.default
     // A leader of an earlier version would ignore the guards.
     loop.catchUp { [self] refusal in
@@ -53,21 +54,22 @@ final class GuardedAppend: TailWaiter {
   private static let lagging: LogFailure = .unsearched(
     "this server's index has not reached the end of the log")
 
-  private func search() {
-    let state: CommittedLogs = loop.core.runner.logs
+  private func search() { search(in: loop.core.runner.logs) }
+
+  private func search(in state: CommittedLogs) {
     let search: VerdictSearch = VerdictSearch(
       batch, in: state.named, history: state.histories.current, entry: state.index)
     proceed(after: Self.step(search, loop.core.indexes, loop.logReader, .memory), in: state)
   }
 
   private static func step(
-    _ search: VerdictSearch, _ indexes: TermIndexes<LinuxDisk>, _ reader: LogReader<LinuxDisk>,
+    _ search: consuming VerdictSearch, _ indexes: TermIndexes<LinuxDisk>,
+    _ reader: LogReader<LinuxDisk>,
     _ reach: Reach
   ) -> Step {
-    var copy: VerdictSearch = search
     do throws(CommitLogError) {
-      let progress: VerdictSearch.Progress = try copy.step(indexes, reader, reach: reach)
-      return .success((copy, progress))
+      let progress: VerdictSearch.Progress = try search.step(indexes, reader, reach: reach)
+      return .success((search, progress))
     } catch {
       return .failure(OperationError(error))
     }
