@@ -30,6 +30,9 @@ package final class ProduceRun {
   /// Whether a record so far has an id, and whether one has none.
   private var hasIDs: Bool
   private var lacksIDs: Bool = false
+  /// Whether batches go as single calls. Streams refuse guards, and ids for an indexed log.
+  private var needsCalls: Bool
+  private var hasStreamedIDs: Bool = false
   private let began = ContinuousClock.now
 
   package init(
@@ -42,6 +45,7 @@ package final class ProduceRun {
     self.notes = notes
     self.interrupt = interrupt
     awaitsEnd = settings.job.id != nil || !settings.guards.isEmpty
+    needsCalls = awaitsEnd
     hasIDs = settings.hasID
     encoding = LineEncoding(settings.encoding)
     defaultKey = settings.key ?? []
@@ -85,7 +89,7 @@ package final class ProduceRun {
     do {
       try await stream.finish()
     } catch {
-      if failure == nil { failure = error }
+      if failure == nil, !needsCalls { failure = error }
     }
     do {
       try printAcknowledgements()
@@ -147,7 +151,7 @@ package final class ProduceRun {
       case .rung: try printAcknowledgements()
       }
       if interrupt.isRaised { return false }
-      if let failure = stream.failure { throw failure }
+      if !needsCalls, let failure = stream.failure { throw failure }
       showProgress()
     }
   }
@@ -193,9 +197,6 @@ package final class ProduceRun {
   private var isFull: Bool {
     batch.count >= settings.maxRecords || batch.bytes >= ProduceSettings.batchBytes
   }
-
-  /// Streams refuse guards, and ids for an indexed log.
-  private var needsCalls: Bool { hasIDs || !settings.guards.isEmpty }
 
   private var lingerLeft: Duration { settings.linger - (ContinuousClock.now - batchBegan) }
 
@@ -259,8 +260,9 @@ package final class ProduceRun {
     let size = min(full.bytes + 4096, ProduceSettings.batchBytes + (16 << 10))
     batch = ProduceBatch(log: settings.log, partitioner: settings.partitioner, capacity: size)
     if needsCalls {
-      try await stream.finish()
       try await call(with: full)
+    } else if hasIDs, !hasStreamedIDs {
+      try await submitFirstIDs(full, to: stream)
     } else {
       setConditions(of: full)
       let handedOver = ContinuousClock.now
@@ -272,6 +274,27 @@ package final class ProduceRun {
     }
     try printAcknowledgements()
     showProgress()
+  }
+
+  /// Waits for the outcome of the first batch with ids. A queue takes it. An indexed log refuses it, which ends the stream; this
+  /// batch and all later ones then go as single calls. Asking what the log is would need the right `describe`.
+  private func submitFirstIDs(_ batch: ProduceBatch, to stream: ProduceStream) async throws {
+    setConditions(of: batch)
+    let sent: ContinuousClock.Instant = .now
+    let result: Result<Acknowledgement, DistlogError> = await withCheckedContinuation { outcome in
+      stream.enqueue(batch) { outcome.resume(returning: $0) }
+    }
+    if case .failure(let error) = result,
+      error.reason == .notAQueue || error.reason == .invalidArgument
+    {
+      // Only the stream's end shows whether an earlier batch has failed.
+      try? await stream.finish()
+      needsCalls = tally.counts.failed == nil
+      if needsCalls { return try await call(with: batch) }
+    }
+    tally.completed(batch, result, after: .now - sent)
+    _ = try result.get()
+    hasStreamedIDs = true
   }
 
   private func setConditions(of batch: ProduceBatch) {
@@ -403,6 +426,8 @@ extension ProduceRun {
       }
       if failed.error.isOutcomeUnknown {
         failure.hint = "check the end of the log before you send the records again"
+      } else if failed.error.reason == .offsetOutOfRange {
+        failure.hint = "`consume --key-filter KEY` reports the offset for --unchanged-since"
       }
     }
     // Remove "nothing was written" from the server's text: `outcome` says which records are in the log.

@@ -20,6 +20,7 @@ class Pending:
     records: list[Any]
     size: int | None = None  # of the records in a request; None for a part of a refused batch
     doubts: int = 0  # number of attempts that may have written it
+    refusal: str = ""  # the reason of its last failure on a stream
 
 
 class Pipeline:
@@ -62,7 +63,7 @@ class Pipeline:
             self._cluster.call_pace.took(min(now - self._due_since, self._cluster.call_pace.limit))
             self._due_since = now
             if response.HasField("failure"):
-                self._has_refusal = True
+                self._has_refusal, batch.refusal = True, response.failure.reason
                 if not leaves_doubt(DistlogError(CODES[response.failure.code], response.failure.reason, "")):
                     batch.doubts -= 1
             elif not self._has_refusal:

@@ -71,7 +71,8 @@ class Producer:
         self._claiming: threading.RLock = threading.RLock()  # for event loops in several threads
         self._writer: Writer = Writer(self._cluster, name)
         self._may_stream: bool = False
-        self._has_ids: bool = False  # whether any record has had one; an indexed log takes none on a stream
+        self._has_ids: bool = False  # whether any record has had one
+        self._needs_calls: bool = False  # whether the log is known to be indexed, and so to refuse ids on a stream
         self._pipeline: Pipeline | None = None  # the latest
         self._work: asyncio.Future[None] | None = None  # runs only while there is something to do
         self._starts: int = 0
@@ -277,7 +278,7 @@ class Producer:
 
     def _fits_stream(self, batch: Pending) -> bool:
         """A message above the servers' limit would end the stream, and leave its batches in doubt."""
-        return batch.size is not None and batch.size <= self._accepted_size and not self._has_ids
+        return batch.size is not None and batch.size <= self._accepted_size and not self._needs_calls
 
     async def _stream(self, writer: Writer, pipeline: Pipeline) -> None:
         """Pipelines batches until none is left, or the first one needs `_write`."""
@@ -320,24 +321,31 @@ class Producer:
                 raise
             self._narrow(writer, error)
             return False
-        if first.ids_exist and not all(map(jobs.has_id, batch.records)):  # the other records are new, and were dropped too
-            self._batches[:1] = _halves(batch.records)
-            return False
+        self._needs_calls |= first.ids_exist or batch.refusal in ("NOT_A_QUEUE", "INVALID_ARGUMENT")
+        if first.ids_exist:
+            self._renumber(writer)
+            if not all(map(jobs.has_id, batch.records)):  # the other records are new, and were dropped too
+                self._batches[:1] = _halves(batch.records)
+                return False
         self._acknowledge(first)
         return True
 
     def _narrow(self, writer: Writer, refusal: DistlogError) -> None:
         """Halves the first batch, until the record at fault is alone."""
+        self._renumber(writer)
         records = self._batches.pop(0).records
-        for later in self._batches:
-            if later.doubts:  # it may still arrive, with a sequence number that other records are about to get
-                writer.drop_identity()
-                later.doubts = 0
         if len(records) > 1:
             self._batches[:0] = _halves(records)
         else:
             self._refusal = self._refusal or refusal
             self._fail(1, refusal)
+
+    def _renumber(self, writer: Writer) -> None:
+        """After the first batch has used no sequence number, so that no later one can have been written."""
+        for later in self._batches[1:]:
+            if later.doubts:  # it may still arrive, with a sequence number that other records are about to get
+                writer.drop_identity()
+                later.doubts = 0
 
     def _acknowledge(self, first: Acknowledgement) -> None:
         batch = self._batches.pop(0)
