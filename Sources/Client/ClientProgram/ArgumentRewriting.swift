@@ -1,3 +1,4 @@
+internal import Glibc
 import LogAPI
 
 /// Rewrites arguments that ArgumentParser cannot express, such as `tail -5`, into a form that it accepts.
@@ -8,6 +9,7 @@ package enum ArgumentRewriting {
     guard let verb = verbIndex(arguments[...]) else { return arguments }
     let before = Array(arguments[...verb])
     let after = arguments[(verb + 1)...]
+    if ["consume", "cat", "tail"].contains(arguments[verb]) { try refuseMistakenFilter(after) }
     switch arguments[verb] {
     case "produce":
       try refuseMistakenKey(before, after)
@@ -110,6 +112,20 @@ package enum ArgumentRewriting {
     throw ProgramFailure.usage(
       "after produce, --key is the records' key, not the certificate's",
       hint: "use --tls-key FILE for the certificate's key, --record-key TEXT for the records'")
+  }
+
+  /// Rejects the flags `--key` and `--tag` of `produce` in a read. There `--key` is the certificate's key.
+  private static func refuseMistakenFilter(_ after: ArraySlice<String>) throws(ProgramFailure) {
+    let hint: String = "to read the records of a key or tag, use --key-filter or --tag-filter"
+    let given: [(flag: String, value: String)] = options(in: Array(after))
+    for (flag, value) in given {
+      if flag == "--tag" { throw .usage("a read has no flag --tag", hint: hint) }
+      guard flag == "--key", !value.isEmpty, !value.contains("/"),
+        !given.contains(where: { $0.flag == "--cert" }), access(value, F_OK) != 0
+      else { continue }
+      throw .badCertificateFile(
+        "in a read, --key is the certificate's key, and there is no file \"\(value)\"", hint: hint)
+    }
   }
 
   private static func refusePassword(in arguments: [String]) throws(ProgramFailure) {

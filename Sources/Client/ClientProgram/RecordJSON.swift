@@ -21,7 +21,7 @@ package enum RecordJSON {
   /// All accepted member names. `log`, `offset` and `term`, which `consume` prints, say where a record was read.
   private static let recordNames =
     ["value", "key", "headers", "offset", "term", "type", "log"] + timeNames + emptyKeyNames
-    + nullValueNames + JobJSON.names
+    + nullValueNames + ["tags"] + JobJSON.names
   private static let emptyKeyNames = ["hasEmptyKey", "has_empty_key"]
   private static let nullValueNames = ["hasNullValue", "has_null_value"]
 
@@ -36,7 +36,7 @@ package enum RecordJSON {
     _ bytes: UnsafeRawBufferPointer, job: JobFields = JobFields(), log: String = "",
     encoding: LineEncoding = LineEncoding()
   ) throws(Unreadable) -> Record {
-    let record: Record
+    var record: Record
     let member: (String) throws(Unreadable) -> JSONValue?
     do throws(Unreadable) {
       let (plain, json) = try readPlain(bytes, encoding)
@@ -44,11 +44,12 @@ package enum RecordJSON {
       member = { name throws(Unreadable) in json[name] }
     } catch {
       guard let view = RecordsViewJSON(bytes) else { throw error }
-      record = try view.record()
+      record = try view.record(allowing: ["tags"])
       member = view.value
     }
     try checkPlace(member, log: log)
     try checkFlags(of: record)
+    record.headers += try tags(member("tags"))
     let fields: JobFields = try JobJSON.fields(member, defaults: job)
     return fields.isEmpty ? record : record.asJob(fields)
   }
@@ -70,6 +71,19 @@ package enum RecordJSON {
     throw Unreadable(
       reason: "\"log\" names another log than \"\(target)\", to which this command writes",
       isUsage: true, hint: "run `produce --log NAME` for each log, with that log's lines")
+  }
+
+  /// Like an id, a tag is text in any encoding.
+  private static func tags(_ member: JSONValue?) throws(Unreadable) -> [Record.Header] {
+    guard let member, member != .null else { return [] }
+    let wrong: Unreadable = Unreadable(
+      reason: "\"tags\" must be an array of texts that are not empty",
+      hint: "write \"tags\":[\"vip\"]")
+    guard case .array(let tags) = member else { throw wrong }
+    return try tags.map { tag throws(Unreadable) in
+      guard case .string(let text) = tag, !text.isEmpty else { throw wrong }
+      return Record.Header(tag: text)
+    }
   }
 
   /// Throws if a flag says that a field has no bytes, but it has some.

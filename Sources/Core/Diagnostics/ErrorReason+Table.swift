@@ -83,7 +83,7 @@ extension ErrorReason {
       "The cluster's feature level is too low.", "[Finish the upgrade](upgrade.md).")
 
     // MARK: Logs, producers and cursors
-    case .offsetOutOfRange: Row("OFFSET_OUT_OF_RANGE", .outOfRange, streamHTTP: 400,
+    case .offsetOutOfRange: Row("OFFSET_OUT_OF_RANGE", .outOfRange, isRefusal: true, streamHTTP: 400,
       "The record does not exist yet. `end` is the log's next offset.", hint: "read from an earlier offset, or wait for new records")
     case .offsetTruncated: Row("OFFSET_TRUNCATED", .outOfRange, streamHTTP: 410,
       "The record was deleted. `start` is the log's first offset.",

@@ -28,7 +28,7 @@ struct ProduceCommand: Verb {
       need --encoding. whole: one record per file.
 
       --delay and --at need a queue; see `help queue`. --id needs a queue or an indexed log. A JSON line can have its own \
-      "id", "delay" (seconds, or as in "10m") or "at".
+      "id", "tags", "delay" (seconds, or as in "10m") or "at".
 
       --unchanged-since needs an indexed log. It writes the whole input or nothing, and exits with 13 after a conflict. \
       `consume --key-filter` reports the offset to give.
@@ -275,6 +275,11 @@ struct ProduceCommand: Verb {
     settings.keySeparator = keySep?.bytes ?? []
     settings.headers = header.map(\.header) + tag.map { .init(tag: $0) }
     if let unchangedSince {
+      guard !LogName.isDefault(settings.log) else {
+        throw ProgramFailure.usage(
+          "--unchanged-since needs an indexed log, and the log \"default\" cannot have an index",
+          hint: "name a log with --log; `distlog-client log create NAME --index on` creates one")
+      }
       settings.guards = [.init(keys: guardKey, tags: guardTag, unchangedSince: unchangedSince)]
     }
     settings.timestamp = timestamp?.resolved(now: WallClock.now) ?? 0

@@ -61,7 +61,7 @@ def a_guarded_write_is_stored_whole_or_not_at_all(cluster):
     run(cluster, f"{write} --key b --guard-tag t --unchanged-since 0 x", code=13, says="a tag of the guard")
     run(cluster, f"{write} --key b --guard-key a --unchanged-since 2 x", code=13, says="at offset 2")
     run(cluster, f"{write} --key a --guard-key b --unchanged-since 0 3")
-    run(cluster, f"{write} --key a --unchanged-since 5 x", code=11)
+    run(cluster, f"{write} --key a --unchanged-since 5 x", code=11, says="no record was written")
     run(cluster, f"{write} --key b --unchanged-since 0", text=b"x\n" * 10_001, code=64, says="10,000 records")
     run(cluster, f"{write} --unchanged-since 0 x", code=1, says="no record has a key")
     with running(cluster, *f"{write} --key b --unchanged-since 0".split()) as command:
@@ -96,6 +96,11 @@ def each_line_with_an_id_is_stored_once_however_it_is_batched(cluster):
     for _ in range(2):
         run(cluster, "produce --log copy --frame json", text=cluster.client("consume", "ids", "--to", "5", "--frame", "json"))
     equal(run(cluster, "cat copy"), ["0", "1", "2", "3", "4"])
+    run(cluster, write, text=lines({"id": "t", "tags": ["x", "ü"], "value": "plain"},
+                                   {"tags": ["ü"], "key": None, "encoding": "json", "value": 7}, {"tags": None, "value": "none"}))
+    equal(run(cluster, "cat ids --tag-filter ü"), ["plain", "7"])
+    for tags in "x", [""], [1]:
+        run(cluster, write, text=lines({"tags": tags, "value": "v"}), code=74, says="an array of texts")
     run(cluster, "log create unchecked")
     run(cluster, "produce --log unchecked --id a x", code=12, says="--index on")
 
@@ -104,12 +109,14 @@ def each_line_with_an_id_is_stored_once_however_it_is_batched(cluster):
 def flags_that_cannot_work_are_refused(cluster):
     run(cluster, "log create parts --partitions 2")
     for line, says in [
-            ("produce --guard-key a x", "need --unchanged-since"),
+            ("produce --guard-key a x", "need --unchanged-since"), ("cat parts --tag t", "--tag-filter"),
+            ("produce --key a --unchanged-since 0 x", "name a log with --log"),
             ("consume --backward --follow", "--backward excludes"), ("consume --backward --cursor c", "--backward excludes"),
             ("consume a,b --backward", "a single log"), ("consume a,b --tag-filter t", "no --tag-filter"),
             ("consume --group g --tag-filter t", "--group excludes")]:
         run(cluster, line, code=64, says=says)
     cluster.client("produce", "--tag", "", "x", code=64, says="must not be empty")
+    run(cluster, "consume parts --key alice", code=78, says="--key-filter")
     run(cluster, "consume parts --backward", code=12, says="parts@0")
 
 

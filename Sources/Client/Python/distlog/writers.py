@@ -20,7 +20,8 @@ _Value = TypeVar("_Value")
 _ProduceRequest = message("log.v1.ProduceRequest")
 _ProduceAllRequest = message("log.v1.ProduceAllRequest")
 _MAX_PRODUCE_CALLS: int = 64  # at the same time; each needs a producer id
-_REFUSALS: tuple[str, ...] = ("OFFSET_MISMATCH", "LOG_", "QUEUE_FULL", "NOT_A_QUEUE", "GUARD_STALE", "NOT_INDEXED")
+_REFUSALS: tuple[str, ...] = ("OFFSET_MISMATCH", "LOG_", "QUEUE_FULL", "NOT_A_QUEUE", "GUARD_STALE", "NOT_INDEXED",
+                              "OFFSET_OUT_OF_RANGE")
 
 
 class Writer:

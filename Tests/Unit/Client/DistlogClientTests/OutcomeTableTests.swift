@@ -47,6 +47,7 @@ import Testing
     (.unauthenticated, ["NO_CREDENTIALS", "TOKEN_EXPIRED", "TOKEN_INVALID"]),
     (.permissionDenied, ["ACL_DENIED"]),
     (.aborted, ["CONFLICT"]),
+    (.outOfRange, ["OFFSET_OUT_OF_RANGE"]),
   ]
 
   private static let cases: [Case] = {
