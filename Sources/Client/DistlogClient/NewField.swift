@@ -67,7 +67,14 @@ extension Seeds {
     else { return }
     // The level may have risen meanwhile, and the leader knows that first.
     let channel = try await leader(before: limit, retries: false)
-    guard try await list(of: channel).featureLevel < NewField.level else { return }
+    let answer: GetServersResponse = try await list(of: channel)
+    guard answer.featureLevel < NewField.level else { return }
+    // A server that has applied no entry cannot know the level.
+    guard answer.featureLevel > 0 || answer.servers.contains(where: { $0.appliedIndex > 0 }) else {
+      throw DistlogError(
+        .server, reason: .noLeader, "the cluster is starting, and has no leader yet",
+        hint: ErrorReason.noLeader.row.hint)
+    }
     throw DistlogError(
       .client, reason: .featureLevel,
       "the cluster needs feature level \(NewField.level) for \(field.title)",

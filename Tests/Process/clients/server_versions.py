@@ -29,6 +29,7 @@ class Leader(grpc.GenericRpcHandler):
     def __init__(self, has_schedules: bool) -> None:
         self.address: str = ""
         self.level: int = 0
+        self.early_lists: int = 0  # how many more lists it gives before it has applied an entry, and so knows its level
         self.calls: list[str] = []
         self._has_schedules: bool = has_schedules
 
@@ -36,8 +37,10 @@ class Leader(grpc.GenericRpcHandler):
         self.calls.append(name := details.method.rpartition("/")[2])
         if "Schedule" in name and not self._has_schedules:
             return None
-        members = pb.GetServersResponse(servers=[{"id": "node1", "rpc_addr": self.address, "is_leader": True}], cluster_id="c",
-                                        leader_id="node1", feature_level=self.level)
+        applied: int = int(self.early_lists <= 0)
+        self.early_lists -= name == "GetServers"
+        own = pb.Server(id="node1", rpc_addr=self.address, is_leader=True, applied_index=applied)
+        members = pb.GetServersResponse(servers=[own], cluster_id="c", leader_id="node1", feature_level=self.level * applied)
         return grpc.unary_unary_rpc_method_handler(lambda *_: members.SerializeToString() if name == "GetServers" else b"")
 
 
@@ -103,6 +106,17 @@ def no_server_of_1_5_gets_a_guard_or_a_filter_that_it_would_ignore(cluster: clus
                      lambda: client.produce_all(distlog.Append("a", ["v"], guard=distlog.Guard(0)))):
             raises(distlog.DistlogError, call, "feature level 11")
         equal(set(leader.calls), {"GetServers", "ListSchedules", "InitProducer"})
+
+
+@check
+def a_cluster_that_is_starting_is_not_taken_for_an_old_one(cluster: clusters.Cluster) -> None:
+    with leading(cluster, has_schedules=True) as leader:
+        leader.level, leader.early_lists = 11, 6
+        cluster.client("log", "create", "a", "--index", "on", servers_at=leader.address)
+        leader.early_lists = 6
+        with pythonlibrary.connect(cluster.nodes[0], at=leader, timeout=HANG) as client:
+            client.create_log("a", index=True)
+        equal(leader.calls.count("CreateLog"), 2)
 
 
 @check

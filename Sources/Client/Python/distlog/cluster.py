@@ -131,6 +131,8 @@ class Cluster:
                 raise DistlogError(StatusCode.UNAVAILABLE, "UNREACHABLE", f"{server} did not answer: {error}") from None
             raise
         if title and self._level < versions.LEVEL:
+            if not self._level and not any(member.applied_index for member in answer.servers):  # it cannot know the level yet
+                raise DistlogError(StatusCode.UNAVAILABLE, "NO_LEADER", "the cluster is starting, and has no leader yet")
             raise versions.level_too_low(title)
 
     async def _probe(self, server: str, timeout: float) -> None:
