@@ -73,4 +73,4 @@ def _continue(request: Any, response: Any) -> None:
         return
     request.ClearField("start")
     request.offset, request.history = response.next_offset, response.history
-    request.stop, request.stop_offset = "STOP_OFFSET", request.stop_offset or response.end_offset
+    request.stop, request.stop_offset = "STOP_OFFSET", min(request.stop_offset or response.end_offset, response.end_offset)
