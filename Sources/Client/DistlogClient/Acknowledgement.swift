@@ -14,8 +14,7 @@ public struct Acknowledgement: Sendable, Equatable {
   /// Whether the batch was already in the log from an earlier attempt, and was not written again.
   public let isDuplicate: Bool
 
-  /// The offset of each record. Those of a duplicate by ids may lie anywhere; they are unknown, and this is empty, for an append
-  /// of `produceAll` that has no id itself.
+  /// The offset of each record. Those of a duplicate by ids may lie anywhere.
   public var recordOffsets: [UInt64] { existingOffsets ?? Array(offsets) }
   /// Whether the batch is a duplicate by its ids. It has then used no sequence number.
   package var idsExist: Bool { existingOffsets != nil }
@@ -43,7 +42,7 @@ public struct Acknowledgement: Sendable, Equatable {
     }
     guard response.failure == nil, count > 0, end >= first,
       places.count == (batch.isKeyed ? count : 0),
-      existing.map({ $0.isEmpty || $0.count == count })
+      existing.map({ $0.count == count })
         ?? (batch.isKeyed || end - first == UInt64(count) - 1),
       places.first == .unknown || (last.map({ first > $0 }) ?? true)
     else {

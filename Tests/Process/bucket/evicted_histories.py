@@ -43,12 +43,20 @@ def of_packs(request):
 @check
 def each_server_finds_evicted_records_also_with_a_late_index(store):
     with running(store.bucket(), count=3, local_bytes="0") as cluster:
+        client, plain = Client(cluster.leader()), pb.Record(value=b"v")
+        client.create("named", index=pb.TOGGLE_ON)
+        client.create("beside")
+        named = pb.Record(headers=[pb.Header(name="distlog-id", value=b"x")])
+        whole = [pb.ProduceRequest(log=log, records=[plain, named]) for log in ("named", "beside", "")]
+        client.produce_all(*whole[1:])
+        client.produce_all(*whole)
         evicted(cluster, "early", index=pb.TOGGLE_ON)
         evicted(cluster, "late")
         Client(cluster.leader()).update("late", index=pb.TOGGLE_ON)
         for node in cluster.nodes:
             compare(node, "late", COUNT)
             compare(node, "early", COUNT)
+            equal([list(answer.record_offsets) for answer in Client(node).produce_all(*whole)], [[0, 1], [2, 3], [2, 3]])
 
 
 @check

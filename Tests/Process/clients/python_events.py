@@ -34,7 +34,8 @@ def a_history_is_the_same_with_and_without_an_index(_: kafkas.Cluster, client: C
                 ({"key": "a"}, [0, 3, 6, 9], 12), ({"keys": ["b", b"c"], "start": 7}, [7, 8, 10, 11], 12),
                 ({"key": "b", "tag": "ü", "stop": 8}, [0, 1, 4, 7], 8), ({"tags": ["ü"], "backward": True}, [8, 4, 0], 12),
                 ({"key": "a", "backward": True, "limit": 3}, [9, 6, 3], 12), ({"key": "a", "limit": 3}, [0, 3, 6], 7),
-                ({"key": "a", "backward": True, "start": 1, "stop": 9}, [6, 3], 9), ({"key": "nobody"}, [], 12)):
+                ({"key": "a", "backward": True, "start": 1, "stop": 9}, [6, 3], 9), ({"key": "nobody"}, [], 12),
+                ({"key": "a", "stop": 99}, [0, 3, 6, 9], 12)):
             for page in 2, 1000:
                 with mock.patch("distlog.histories._PAGE_RECORDS", page):
                     history = client.history(log, **options)
@@ -90,7 +91,7 @@ def an_id_is_stored_once_and_uses_no_sequence_number(_: kafkas.Cluster, client: 
     again = client.produce(x, y, z, log="ids", guard=Guard(0))
     equal((again, again.offsets, again.is_duplicate, again.ids_exist), (0, range(3), True, True))
     equal(client.produce(z, x, log="ids").places, [2, 0])
-    equal(client.produce_all(Append("beside", ["dropped"]), Append("ids", [y])), [-1, 1])
+    equal(raises(Conflict, lambda: client.produce_all(Append("beside", ["new"]), Append("ids", [y]))).offset, 1)
     equal(raises(Conflict, lambda: client.produce("changed", log="ids", id="y")).offset, 1)
     equal(raises(Conflict, lambda: client.produce(*[Record(b"", id="twice")] * 2, log="ids")).offset, None)
     equal([client.produce("new", log="ids", id="w") for _ in range(2)], [3, 3])

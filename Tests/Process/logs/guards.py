@@ -150,6 +150,39 @@ def an_id_is_stored_once(_, name, client):
 
 @check
 @through_both
+def a_duplicate_has_no_record_that_is_not_stored(_, name, client):
+    log, plain, empty = (f"{log}-{name}" for log in ("mixed", "beside", "empty"))
+    client.create(log, index=pb.TOGGLE_ON)
+    client.create(plain)
+    client.create(empty)
+    named, old, new = event(b"a", ids=[b"x"]), event(b"b"), event(b"b", b"new")
+    write(client, plain, new)
+    whole = request(log, old, named, old), request(plain, old, named), request("", old)
+    stored = [list(range(answer.offset, answer.last_offset + 1)) for answer in client.produce_all(*whole)]
+    write(client, plain, new)
+    equal([list(answer.record_offsets) for answer in client.produce_all(*whole)], stored)
+    for records in (new, named), (named, new), (old, old, named), (named, old, old), (named, event(b"a")):
+        conflict(lambda records=records: write(client, log, *records), 1, "id")
+    for other in request(plain, new), request(plain, old, event(b"a")), request("", new), request(empty, old):
+        conflict(lambda other=other: client.produce_all(other, request(log, named)), 1, "id")
+    client.truncate(log, 1)
+    conflict(lambda: write(client, log, old, named), 1, "id")
+    equal(list(write(client, log, named, old).record_offsets), [1, 2])
+
+
+@check
+@through_both
+def ids_that_were_just_acknowledged_are_no_conflict(_, name, client):
+    log = f"fresh-{name}"
+    client.create(log, index=pb.TOGGLE_ON)
+    records = [event(b"a", ids=[b"%d" % n]) for n in range(30)]
+    for count, record in enumerate(records, 1):
+        write(client, log, record)
+        equal(list(write(client, log, *records[:count]).record_offsets), list(range(count)))
+
+
+@check
+@through_both
 def an_atomic_append_is_guarded_as_a_whole(_, name, client):
     one, two, plain = (f"{log}-{name}" for log in ("one", "two", "unindexed"))
     client.create(one, index=pb.TOGGLE_ON)

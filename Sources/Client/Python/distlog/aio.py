@@ -132,7 +132,7 @@ class Client(LogCalls, HistoryCalls, GroupCalls, QueueCalls, ScheduleCalls, Tran
         Without one, a topic of several partitions refuses keys with PARTITION_NEEDED.
 
         In an indexed log, `guard` is that of a `history`, or a list of guards. It raises `Conflict` if one of their keys or tags
-        has a later record. If all ids of the records exist with the same keys and values, nothing is written, and the result
+        has a later record. If a write with ids is stored already, key for key and value for value, nothing is written, and the result
         `is_duplicate`, whatever the guard says. Any other use of an existing id is a `Conflict`. `id` is that of a single record.
 
         In a queue, the records are jobs. They are due after `delay` seconds, or `at` a time. One with an `id` is dropped if

@@ -286,7 +286,7 @@ def _error(kind: type[DistlogError], *args: object) -> DistlogError:
 
 
 def acknowledgement_of(response: Any) -> Acknowledgement:
-    is_unknown: bool = response.duplicate and (response.partitions > 0 or response.ids_exist) and not response.record_offsets
+    is_unknown: bool = response.duplicate and response.partitions > 0 and not response.record_offsets
     result = Acknowledgement(-1 if is_unknown else response.offset)
     result.offsets, result.timestamp = range(response.offset, response.last_offset + 1), response.timestamp_unix_nano
     result.term, result.is_duplicate, result.ids_exist = response.term, response.duplicate, response.ids_exist

@@ -8,7 +8,9 @@ extension OperationError {
     case .keyConflict: self.init(conflict: "key", why, "a key of the guard has a newer record")
     case .tagConflict: self.init(conflict: "tag", why, "a tag of the guard has a newer record")
     case .idConflict, .duplicate:
-      self.init(conflict: "id", why, "an id of this write belongs to a different write")
+      self.init(
+        conflict: "id", why,
+        "an id of this write belongs to a write that differs or is partly removed")
     case .repeatedID:
       self.init(
         reason: .conflict,

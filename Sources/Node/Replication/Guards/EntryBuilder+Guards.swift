@@ -101,6 +101,10 @@ extension EntryBuilder {
       for request in all { if let found = refusal(request) { return found } }
       return nil
     }
+    // A server that lags may have found only some ids of a duplicate.
+    if all.contains(where: { $0.verdict.finding == .id }), let old = first(refusal(ofAge:)) {
+      return old
+    }
     return first(refusal(ofWitnesses:)) ?? first { finding(of: $0, ofIDs: true) } ?? first(
       refusal(ofOrigins:))
       ?? first { finding(of: $0, ofIDs: false) } ?? first(refusal(ofAge:))

@@ -4,7 +4,7 @@ package struct GuardRefusal: Hashable, Sendable {
   package enum Kind: UInt64, Sendable {
     /// The verdict is outdated. `number` is the entry after which the receiving server searches again.
     case searchAgain
-    /// `numbers` has the offset of each record, or none if the request has no id. Front ends report a success.
+    /// `numbers` has the offset of each record. Front ends report a success.
     case duplicate
     /// `number` is the offset of the committed record that has such a term.
     case keyConflict, tagConflict, idConflict

@@ -3,7 +3,6 @@ package import CommitLog
 package import Indexing
 package import LogState
 import Mutants
-import Protobuf
 import Terms
 
 /// Searches a server's indexes for the ids and guards of one write, in bounded steps: see `WriteCheck`.
@@ -49,6 +48,8 @@ package struct VerdictSearch: Sendable {
   private var requests: [Request] = []
   /// The last one is next.
   private var tasks: [Task] = []
+  /// Only for a write with ids, and other records. It runs if all ids exist.
+  private var companions: CompanionSearch?
 
   /// - Parameter batch: has only this write. Each of its requests has a `WriteCheck`.
   /// - Parameter entry: the last one that `logs` reflects, which is committed.
@@ -83,12 +84,34 @@ package struct VerdictSearch: Sendable {
         term.bytes.withUnsafeBytes { RecentTerms.hash(term.kind, $0) }
       }
     }
+    if requests.contains(where: { !$0.ids.isEmpty }),
+      requests.contains(where: { $0.ids.count < $0.count })
+    {
+      companions = CompanionSearch(batch.atomicRequests, in: logs)
+    }
     let isFlawed: Bool = requests.contains { $0.verdict.finding == .repeatedID }
     tasks = isFlawed ? [] : guardTasks.reversed() + tasks
     if Mutant.guardsBeforeIDs.isOn { tasks.reverse() }
   }
 
   package mutating func step<D: Disk>(
+    _ indexes: TermIndexes<D>, _ reader: LogReader<D>, reach: Reach
+  ) throws(CommitLogError) -> Progress {
+    let progress: Progress = try searchTerms(indexes, reader, reach: reach)
+    guard case .finished = progress, var search = companions,
+      let first = requests.firstIndex(where: { $0.verdict.finding == .duplicate }),
+      let log = requests[first].log, let anchor = requests[first].verdict.witnesses.first
+    else { return progress }
+    var offsets: [[UInt64]] = requests.map(\.verdict.offsets)
+    let outcome: CompanionSearch.Progress = try search.step(
+      &offsets, anchor: (log, anchor), indexes, reader, reach: reach)
+    for number in requests.indices { requests[number].verdict.offsets = offsets[number] }
+    companions = outcome == .unfinished ? search : nil
+    if outcome == .missing { conflict(withIDAt: anchor, of: first) }
+    return outcome == .unfinished ? .unfinished : .finished
+  }
+
+  private mutating func searchTerms<D: Disk>(
     _ indexes: TermIndexes<D>, _ reader: LogReader<D>, reach: Reach
   ) throws(CommitLogError) -> Progress {
     // A task costs an event loop little, but a write can have hundreds.
@@ -153,12 +176,11 @@ package struct VerdictSearch: Sendable {
 
   private static func note(_ match: TermSearch.Match, in request: inout Request) {
     match.record.withUnsafeBytes { record in
-      let (key, value): (UnsafeRawBufferPointer, UnsafeRawBufferPointer) = keyAndValue(of: record)
-      RecordTerm.forEach(in: record) { kind, bytes in
-        guard kind == .id, case let id = [UInt8](bytes), let own = request.ids[id] else { return }
+      let stored: RecordContent = RecordContent(encoded: record)
+      for id in stored.ids {
+        guard let own = request.ids[id] else { continue }
         let isSame: Bool =
-          own.key.elementsEqual(key)
-          && (own.value.elementsEqual(value) || Mutant.duplicateIgnoresValues.isOn)
+          own.key == stored.key && (own.value == stored.value || Mutant.duplicateIgnoresValues.isOn)
         if own.found == nil || isSame && own.found?.isSame == false {
           request.ids[id]?.found = (match.offset, isSame)
         }
@@ -166,20 +188,15 @@ package struct VerdictSearch: Sendable {
     }
   }
 
-  private static func keyAndValue(of record: UnsafeRawBufferPointer) -> (
-    UnsafeRawBufferPointer, UnsafeRawBufferPointer
-  ) {
-    var reader: WireReader = WireReader(record)
-    var key: UnsafeRawBufferPointer = UnsafeRawBufferPointer(start: nil, count: 0)
-    var value: UnsafeRawBufferPointer = key
-    while let tag = try? reader.next() {
-      switch tag {
-      case .length(1): value = (try? reader.content()) ?? value
-      case .length(8): key = (try? reader.content()) ?? key
-      default: try? reader.skip(tag)
-      }
+  /// The leader still has to know that no other id was appended meanwhile. The guards no longer matter.
+  private mutating func conflict(withIDAt offset: UInt64, of request: Int) {
+    for number in requests.indices {
+      var verdict: Verdict = requests[number].verdict
+      verdict.hashes = Array(verdict.hashes.prefix(requests[number].ids.count))
+      (verdict.finding, verdict.witnesses) = number == request ? (.id, [offset]) : (.nothing, [])
+      verdict.offsets = []
+      requests[number].verdict = verdict
     }
-    return (key, value)
   }
 
   /// Sets the findings, when all ids are searched. Returns whether any of them exists.
@@ -190,13 +207,12 @@ package struct VerdictSearch: Sendable {
     }
     guard let first = found.first(where: { !$0.isSame }) ?? found.first else { return false }
     guard first.isSame, found.count == all.reduce(0, { $0 + $1.count }) else {
-      requests[first.request].verdict.finding = .id
-      requests[first.request].verdict.witnesses = [first.offset]
+      conflict(withIDAt: first.offset, of: first.request)
       return true
     }
     for (number, ids) in all.enumerated() {
       guard let first = ids.first, let anchor = first.found?.offset else { continue }
-      // Records without an id were stored together with those that have one.
+      // `CompanionSearch` checks the offsets of the records without an id.
       let start: UInt64 = anchor - min(anchor, UInt64(first.place))
       var offsets: [UInt64] = Array(start..<start + UInt64(requests[number].count))
       for own in ids { offsets[own.place] = own.found?.offset ?? 0 }

@@ -38,6 +38,13 @@ extension GuardModel {
     func isOwn(_ stored: Stored?, _ place: Int) -> Bool {
       stored?.write == write.number && stored?.place == place
     }
+    func isWhole() -> Bool {
+      let copies: [Stored] = self[verdict.log, 0..<verdict.end].filter { $0.write == write.number }
+      // A record without an id is compared only beside the first copy of an id.
+      return write.terms.indices.allSatisfy { place in
+        copies.contains { $0.isKept && $0.place == place }
+      } && (write.ids.count == write.terms.count || copies.allSatisfy(\.isKept))
+    }
     let (ids, witness): ([RecordTerm], UInt64?) = (write.ids.map(\.id), verdict.witnesses.first)
     let isRight: Bool =
       switch verdict.finding {
@@ -51,13 +58,10 @@ extension GuardModel {
               && verdict.witnesses[0] >= own.origin.offset
           }
       case .id:
-        committed(at: witness)?.has(ids) == true
-          && !write.ids.allSatisfy { own in
-            self[verdict.log, 0..<verdict.end].contains { $0.isKept && isOwn($0, own.place) }
-          }
+        committed(at: witness)?.has(ids) == true && !isWhole()
       case .duplicate:
         verdict.offsets.count == write.terms.count
-          && write.ids.allSatisfy { isOwn(committed(at: verdict.offsets[$0.place]), $0.place) }
+          && write.terms.indices.allSatisfy { isOwn(committed(at: verdict.offsets[$0]), $0) }
       case .repeatedID: true
       }
     guard isRight, write.repeatsID == (verdict.finding == .repeatedID) else {

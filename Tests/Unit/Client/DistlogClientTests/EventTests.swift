@@ -65,7 +65,7 @@ extension RealServerTests {
       Append([Record("e", key: "e"), Record("f")], to: "two", guards: isNew),
     ]
     #expect(try await client.produceAll(whole).map(\.recordOffsets) == [[3], [0, 1]])
-    #expect(try await client.produceAll(whole).map(\.recordOffsets) == [[3], []])
+    #expect(try await client.produceAll(whole).map(\.recordOffsets) == [[3], [0, 1]])
     let half = [Append([Record("g")], to: "one"), whole[1]]
     #expect(await Self.reason { try await client.produceAll(half) } == "CONFLICT")
     #expect(
