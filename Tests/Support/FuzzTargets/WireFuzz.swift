@@ -14,7 +14,7 @@ enum WireFuzz {
     HealthCheckRequest.self, HealthCheckResponse.self,
     StatusDetails.self, AnyMessage.self, DurationMessage.self, ErrorInfo.self, RetryInfo.self,
     BadRequest.self, BadRequest.FieldViolation.self, LocalizedMessage.self,
-    ProduceAllRequest.self, ProduceAllResponse.self, CreateLogRequest.self,
+    ProduceAllRequest.self, ProduceAllResponse.self, CreateLogRequest.self, Guard.self,
   ]
 
   static func run(_ input: FuzzInput) throws(FuzzFinding) {
@@ -78,11 +78,12 @@ enum WireFuzz {
     let decoded = try? ProduceRequest(reading: bytes)
     let reader = ProduceRequestReader(.none)
     defer { withExtendedLifetime(reader) {} }
-    guard let view = try? reader.read(bytes) else {
+    guard let view = try? reader.read(bytes), let guards = try? view.guards(atMost: .max) else {
       try require(decoded == nil, "the view rejects what the decoder accepts")
       return
     }
     guard let decoded else { throw FuzzFinding("the view accepts what the decoder rejects") }
+    try require(guards == decoded.guards, "the view differs in the guards")
     try require(view.hasRecord == (decoded.record != nil), "the view differs in hasRecord")
     if let record = decoded.record {
       try require(told(view.record) == told(record), "the view differs in the record")
@@ -137,6 +138,9 @@ enum WireFuzz {
     var many = ProduceRequest()
     many.records = [record, Record(), record]
     many.inlineFailures = true
+    var seen: Guard = Guard()
+    (seen.keys, seen.tags, seen.offset, seen.history) = ([record.key], [[1]], 7, 0)
+    many.guards = [seen, Guard()]
     let status = Status(
       .resourceExhausted, "too much", reason: "REASON", metadata: [("key", "value")],
       violations: [(field: "record.value", description: "is missing")],
