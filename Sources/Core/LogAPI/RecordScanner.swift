@@ -79,7 +79,10 @@ enum RecordScanner {
         start: first, count: record.headers.count + field.count)
     }
     record.headerCount += 1
-    if header.name.count == "distlog-id".utf8.count { record.mayHaveID = true }
+    let id: String.UTF8View = "distlog-id".utf8
+    if header.name.count == id.count, header.name.elementsEqual(id, by: { $0 | 0x20 == $1 }) {
+      record.mayHaveID = true
+    }
     return true
   }
 

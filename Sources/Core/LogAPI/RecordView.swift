@@ -16,7 +16,7 @@ package struct RecordView {
   package var hasEmptyKey = false
   /// Whether an empty `value` stands for null, as in Kafka's tombstones.
   package var hasNullValue = false
-  /// Whether the name of a header is as long as `distlog-id`. Only a parsed record has this set.
+  /// Whether a header has the name `distlog-id`, in any case. Only a parsed record has this set.
   var mayHaveID: Bool = false
 
   package init() {}
