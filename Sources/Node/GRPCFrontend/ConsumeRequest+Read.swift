@@ -23,8 +23,12 @@ extension ConsumeRequest: ReadMessage {
         source, OrderReply(self), idleMs: heartbeatMs, takesEmptyHeartbeats: hasTerms, loop, call)
     }
     if let refusal = call.refusal(on: [LogName.meant(by: log)]) { throw OperationError(refusal) }
-    // The reply makes a message of each record.
-    if isStream, limits.records == 1 { limits.records = loop.core.limits.batchRecords }
+    // The reply makes a message of each record, and repeats the guard in each.
+    if isStream, limits.records == 1 {
+      let repeated: Int = withGuard ? (keys + tags).reduce(keyFilter.count) { $0 + $1.count } : 0
+      let fitting: Int = loop.core.limits.responseBytes / max(1, repeated)
+      limits.records = max(1, min(fitting, loop.core.limits.batchRecords))
+    }
     return ReadCall(
       LogSource(try oneLog(isStream: isStream), limits, context),
       ConsumeReply(self, isStream: isStream), idleMs: isStream ? heartbeatMs : waitMs,
