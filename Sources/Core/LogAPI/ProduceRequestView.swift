@@ -30,15 +30,24 @@ package struct ProduceRequestView {
 
   package var hasGuards: Bool { !guarded.isEmpty }
 
-  /// Returns one more than `limit` if there are too many.
+  /// Throws `tooManyFields` if the guards and their fields are more than `limit`. It counts before it decodes, since short
+  /// keys take many times their size in memory.
   package func guards(atMost limit: Int) throws(ProtobufError) -> [Guard] {
-    var (reader, guards): (WireReader, [Guard]) = (WireReader(guarded), [])
-    while guards.count <= limit, let tag = try reader.next() {
-      if tag == .length(17) {
-        try reader.message(appendingTo: &guards)
-      } else {
+    var (reader, guards, count): (WireReader, [Guard], Int) = (WireReader(guarded), [], 0)
+    while let tag = try reader.next() {
+      guard tag == .length(17) else {
         try reader.skip(tag)
+        continue
       }
+      var ahead: WireReader = reader
+      var fields: WireReader = try ahead.nested()
+      count += 1
+      while count <= limit, let field = try fields.next() {
+        try fields.skip(field)
+        count += 1
+      }
+      guard count <= limit else { throw .tooManyFields }
+      try reader.message(appendingTo: &guards)
     }
     return guards
   }

@@ -129,10 +129,9 @@ package final class Appender: @unchecked Sendable {
     _ requests: [ParsedRequest], to logs: [String?], needsVerdict: Bool,
     for caller: any AppendCaller, _ span: Span?
   ) throws(OperationError) {
-    let checks: [WriteCheck]? =
-      needsVerdict
-      ? try requests.map { each throws(OperationError) in try WriteCheck(each.view) } : nil
-    let batch: AppendBatch = try needsVerdict ? guardedBatch() : currentBatch(isStream: false)
+    let checks: [WriteCheck]? = try needsVerdict ? WriteCheck.all(of: requests) : nil
+    let batch: AppendBatch =
+      try needsVerdict ? guardedBatch(for: caller) : currentBatch(isStream: false)
     for (place, var request) in requests.enumerated() {
       let log: String? = logs[place]
       if let refusal = validator.add(
@@ -159,8 +158,10 @@ package final class Appender: @unchecked Sendable {
     log.map { runner.logs.named[$0]?.isQueue != true } ?? false
   }
 
-  private func guardedBatch() throws(OperationError) -> AppendBatch {
-    guard !guarded.isFull else { throw OperationError(.overloaded(limit: GuardedAppends.maxBytes)) }
+  private func guardedBatch(for caller: any AppendCaller) throws(OperationError) -> AppendBatch {
+    guard !guarded.isFull(for: caller.subject) else {
+      throw OperationError(.overloaded(limit: GuardedAppends.maxBytes))
+    }
     return guarded.takeSpare() ?? newBatch()
   }
 
@@ -241,7 +242,8 @@ package final class Appender: @unchecked Sendable {
         Result { () throws(OperationError) in try WriteCheck(records.guards, for: views) }
       }.get()
     }
-    let batch: AppendBatch = try check == nil ? currentBatch(isStream: false) : guardedBatch()
+    let batch: AppendBatch =
+      try check == nil ? currentBatch(isStream: false) : guardedBatch(for: caller)
     records.withViews { views in
       batch.begin()
       for record in views { batch.add(view: record) }

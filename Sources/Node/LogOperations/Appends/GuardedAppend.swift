@@ -19,7 +19,7 @@ final class GuardedAppend: TailWaiter {
   /// Approximate memory, in bytes.
   var cost: Int { 2 * batch.cost + 4_096 }
   private let loop: ServiceLoop
-  private let subject: String
+  let subject: String
   private let deadline: NIODeadline = .now() + maxWait
   /// Set while it waits in `LogWaiters`.
   private var waiting: (log: UInt64, timer: Scheduled<Void>)?
@@ -85,7 +85,9 @@ final class GuardedAppend: TailWaiter {
       guard let open = KeyWait(for: offset, in: log, of: state.named),
         let event = open.event(after: loop.core.runner.logs)
       else { return search() }
-      wait(for: event.log, past: event.offset, else: .unsearched(open.error.message))
+      // Without the transaction's name, since a writer of ids may not be allowed to read the log.
+      let failure: LogFailure = .unsearched("one of them has a record in an open transaction")
+      wait(for: event.log, past: event.offset, else: failure)
     case .failure(.offsetTruncated) where loop.core.runner.logs.index > state.index: search()
     case .failure(let error): fail(.unsearched(error.message))
     }

@@ -2,7 +2,7 @@ import Replication
 
 /// The writes with guards or ids that one event loop has not answered yet. Confined to that event loop.
 struct GuardedAppends {
-  /// A write can wait for long, also after its client has left. So their memory has a limit.
+  /// A write can wait for long, also after its client has left. So the memory of a subject's writes has a limit.
   static let maxBytes: Int = 64 << 20
 
   /// Each write needs a batch, and a new one is costly. Those that have never held much are kept.
@@ -12,20 +12,31 @@ struct GuardedAppends {
   private var writes: [ObjectIdentifier: GuardedAppend] = [:]
   private var bytes: Int = 0
   private var spares: [AppendBatch] = []
+  private var bytesBySubject: [String: Int] = [:]
 
   var isEmpty: Bool { writes.isEmpty }
-  var isFull: Bool { bytes >= Self.maxBytes }
+
+  /// All subjects together get twice the limit. Each takes at most half of what the others leave, so none shuts them out.
+  func isFull(for subject: String) -> Bool {
+    bytes >= Self.maxBytes && bytes + bytesBySubject[subject, default: 0] >= 2 * Self.maxBytes
+  }
 
   subscript(batch: AppendBatch) -> GuardedAppend? { writes[ObjectIdentifier(batch)] }
 
   mutating func add(_ write: GuardedAppend) {
     writes[ObjectIdentifier(write.batch)] = write
-    bytes += write.cost
+    count(write.cost, for: write.subject)
   }
 
   mutating func remove(_ write: GuardedAppend) {
     writes[ObjectIdentifier(write.batch)] = nil
-    bytes -= write.cost
+    count(-write.cost, for: write.subject)
+  }
+
+  private mutating func count(_ change: Int, for subject: String) {
+    bytes += change
+    let own: Int = bytesBySubject[subject, default: 0] + change
+    bytesBySubject[subject] = own == 0 ? nil : own
   }
 
   mutating func takeSpare() -> AppendBatch? { spares.popLast() }

@@ -33,6 +33,11 @@ package final class WriteCheck {
   package internal(set) var verdict: Verdict = Verdict()
 
   package var hasGuards: Bool { !verdict.guards.isEmpty }
+  package var termCount: Int { guards.reduce(0) { $0 + $1.terms.terms.count } }
+  /// Approximate memory of the guards and their searches, in bytes.
+  var cost: Int {
+    guards.reduce(0) { $1.terms.terms.reduce($0 + 128) { $0 + 64 + $1.bytes.count } }
+  }
 
   package init(_ guards: [Guard]) {
     self.guards = guards

@@ -130,6 +130,8 @@ package final class AppendBatch: @unchecked Sendable {
   var transactionalIDs: [String] = []
   private var routes: [KeyRoute] = []
   private var checks: [WriteCheck] = []
+  /// The sum of their `cost`.
+  @exclusivity(unchecked) private var checkBytes: Int = 0
   /// The sum of their `parts`.
   @exclusivity(unchecked) private var routedParts = 0
   /// The names of the requests' logs. Consecutive requests for the same log share one.
@@ -191,7 +193,7 @@ package final class AppendBatch: @unchecked Sendable {
   package var count: Int { requests.count }
   package var isEmpty: Bool { requests.isEmpty }
   /// Approximate memory for the batch and its records until they are on disk, in bytes.
-  package var cost: Int { used + 32 * recordCount + 256 * (parts + streams.count) }
+  package var cost: Int { used + 32 * recordCount + 256 * (parts + streams.count) + checkBytes }
   /// How often a request has another named log than the one before it. Each takes as long as some kilobytes of records.
   var parts: Int { logs.count + streams.count + routedParts }
   /// Whether further requests should go to another batch: a batch is written in one turn, and Raft has to wait meanwhile.
@@ -303,7 +305,10 @@ package final class AppendBatch: @unchecked Sendable {
         route: condition.route))
     if !condition.isNone {
       conditions.append(condition)
-      if let check = condition.check { checks.append(check.takeUnretainedValue()) }
+      if let check = condition.check?.takeUnretainedValue() {
+        checks.append(check)
+        checkBytes += check.cost
+      }
     }
     if let route = condition.route?.takeUnretainedValue() {
       routes.append(route)
@@ -350,7 +355,7 @@ package final class AppendBatch: @unchecked Sendable {
     runs.removeAll(keepingCapacity: runs.capacity <= 64 << 10)
     if !conditions.isEmpty {
       conditions.removeAll(keepingCapacity: conditions.capacity <= 64 << 10)
-      if !checks.isEmpty { checks = [] }
+      if !checks.isEmpty { (checks, checkBytes) = ([], 0) }
     }
     if !logs.isEmpty { logs.removeAll(keepingCapacity: logs.capacity <= 64 << 10) }
     if !streams.isEmpty { streams = [] }
