@@ -75,6 +75,19 @@ package struct JobSchedule: Sendable {
     return retries.first(at: time, or: delayed.first(at: time, or: first))
   }
 
+  /// As `first`, but removes the jobs before it that are gone or withdrawn. Nil also if there are more than `limit` of those.
+  package mutating func firstWaiting(
+    at time: UInt64, onlyRetries: Bool, removingAtMost limit: Int,
+    isGone: (_ offset: UInt64) -> Bool
+  ) -> WaitingJob? {
+    for _ in 0..<limit {
+      guard let job = first(at: time, onlyRetries: onlyRetries) else { return nil }
+      guard isGone(job.place.offset) || isWithdrawn(job) else { return job }
+      removeFirst(job)
+    }
+    return nil
+  }
+
   /// Returns false if the job was withdrawn.
   /// - Parameter job: from `first`.
   @discardableResult package mutating func removeFirst(_ job: WaitingJob) -> Bool {

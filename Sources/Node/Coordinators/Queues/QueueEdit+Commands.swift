@@ -233,13 +233,10 @@ extension QueueEdit {
 
   /// The next due job that still waits. Nil also if too many others come first.
   func firstWaiting(onlyRetries: Bool = false) -> WaitingJob? {
-    for _ in 0..<Self.maxRemovals {
-      guard let job = queue.index.schedule.first(at: clock.earliest, onlyRetries: onlyRetries)
-      else { return nil }
-      guard isGone(job.place.offset) || queue.index.schedule.isWithdrawn(job) else { return job }
-      queue.index.schedule.removeFirst(job)
-    }
-    return nil
+    queue.index.schedule.firstWaiting(
+      at: clock.earliest, onlyRetries: onlyRetries, removingAtMost: Self.maxRemovals,
+      isGone: { isGone($0) }
+    )
   }
 
   /// Drops the next jobs from the schedule that no longer wait. Returns whether more such jobs follow.

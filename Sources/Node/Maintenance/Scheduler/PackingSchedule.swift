@@ -11,7 +11,9 @@ package final class PackingSchedule {
   /// The end of the pause after the last run.
   private var pauseEnd = Instant.zero
   /// The failure of the last run.
-  private(set) var failure: CommitLogError?
+  private(set) var failure: CommitLogError? {
+    didSet { awaitsSpace = failure?.isRetryable == true }
+  }
   /// What a missing pack has, if no server has sent it.
   package private(set) var gapContent: GapContent?
   /// The planner's last answer, and the applied entry as of which it holds.
@@ -33,7 +35,7 @@ package final class PackingSchedule {
     if case .wait(.space(let bytes)) = planned?.plan { bytes } else { nil }
   }
   /// Whether the last run has failed for lack of space.
-  package var awaitsSpace: Bool { failure?.isRetryable == true }
+  package private(set) var awaitsSpace: Bool = false
 
   /// Whether a pack, or a segment of a log that starts at `firstIndex`, has to be fetched.
   package func needsRepair(firstIndex: @autoclosure () -> UInt64) -> Bool {

@@ -60,7 +60,7 @@ package struct EntryBuilder {
   /// The finished entries.
   package private(set) var entries: [PendingEntry] = []
   /// Whether a client, given by its subject, creates a log by appending to it.
-  package let mayCreate: (_ subject: String, _ log: String) -> Bool
+  package let mayCreate: @Sendable (_ subject: String, _ log: String) -> Bool
   let limits: SubjectLimits
   /// Finds an entry before this batch.
   private let earlierEntry: (_ index: UInt64) -> RepeatedEntries.Lookup
@@ -73,7 +73,7 @@ package struct EntryBuilder {
     _ settings: LogSettings, term: UInt64, committed: UInt64, clock: UInt64,
     latestClock: UInt64? = nil, answered: UInt64? = nil, limits: SubjectLimits = SubjectLimits(),
     history: UInt64 = 0, recentTerms: RecentTerms = RecentTerms(),
-    mayCreate: @escaping (String, String) -> Bool = { _, _ in false },
+    mayCreate: @escaping @Sendable (String, String) -> Bool = { _, _ in false },
     earlierEntry: @escaping (UInt64) -> RepeatedEntries.Lookup = { _ in .known(nil) }
   ) {
     defaultRefusal = settings.appendRefusal("default")

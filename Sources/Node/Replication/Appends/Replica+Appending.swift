@@ -91,7 +91,7 @@ extension Replica {
 
   @inline(__always)
   func entryBuilder(_ frames: FrameBatch) -> EntryBuilder {
-    let mayCreate: (String, String) -> Bool = settings.mayCreate ?? { _, _ in false }
+    let mayCreate: @Sendable (String, String) -> Bool = settings.mayCreate ?? { _, _ in false }
     // Calls among the arguments would make the compiler copy those before them.
     let limits: SubjectLimits = settings.subjectLimits
     let committed: UInt64 = committedIndex

@@ -86,7 +86,7 @@ extension Replica {
   package var isHeldBack: Bool {
     core.role != .leader
       && (room.commands == 0 || snapshotAwaitsSpace
-        || maintenance.packing.awaitsSpace && snapshotReceiver.postponedPosition != nil)
+        || snapshotReceiver.postponedPosition != nil && maintenance.packing.awaitsSpace)
   }
 
   /// Whether this server needs a snapshot for which its disk was too full.
@@ -128,14 +128,14 @@ extension Replica {
 
   /// As in `SpaceReport`.
   var isExhausted: Bool {
-    (diskQueue.isBlocked || space.ledger.pressure >= .high)
+    (diskQueue.isBlocked || space.ledger.isScarce)
       && maintenance.isExhausted(facts(at: now))
   }
 
   /// Called at the end of each turn.
   func checkFullDisk() {
     if diskQueue.isBlocked { dropNeedlessWrites() }
-    if space.wasScarce != (space.ledger.pressure >= .high) {
+    if space.wasScarce != space.ledger.isScarce {
       space.wasScarce.toggle()
       // Cleaning has to do what it can before cursors lose their hold.
       if space.wasScarce { packSoon() }
