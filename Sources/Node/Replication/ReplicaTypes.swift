@@ -78,7 +78,7 @@ package enum DiskResult {
   case full
   case confirmed
   case raised
-  indirect case installed(ReplicatedState)
+  indirect case installed(ReplicatedState, bytes: UInt64)
   /// The snapshot is invalid. The log is unchanged.
   case notInstalled
   /// The disk is too full for the snapshot that ends with this entry. The log is unchanged.

@@ -93,12 +93,12 @@ extension Replica {
     if !mayInstall { maintenance.retryPacking(after: now) }
   }
 
-  func installed(_ state: ReplicatedState) {
+  func installed(_ state: ReplicatedState, bytes: UInt64) {
     snapshotReceiver.forget()
     packSoon()
     states.replace(with: state)
     unwritten.applied(through: committedIndex)
-    space.ledger.stateReplaced(logs: state.logs.count)
+    space.ledger.stateReplaced(bytes: bytes, logs: state.logs.count)
     let position = state.position
     let membership = MembersEntry(state.members).membership
     let entry = StoredMembership(index: position.index, membership: membership)

@@ -255,8 +255,8 @@ package final class SpaceLedger {
     return (bytes - min(bytes, covered?.headroom ?? 0)) * SpacePlan.costOfState
   }
 
-  func stateReplaced(logs: Int) {
-    growth.replaced(logs: logs)
+  func stateReplaced(bytes: UInt64, logs: Int) {
+    growth.replaced(bytes: bytes, logs: logs)
     updateRoom()
   }
 

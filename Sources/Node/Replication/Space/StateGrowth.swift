@@ -14,7 +14,8 @@ struct StateGrowth: Sendable {
   private var logs: UInt64 = 0
   /// The last request for a measurement.
   private var asked: (growth: UInt64, index: UInt64, time: Instant) = (0, 0, .zero)
-  private var isReplaced: Bool = false
+  /// `total` after the last snapshot, and the size of its state.
+  private var snapshot: (growth: UInt64, bytes: UInt64) = (0, 0)
 
   /// A checkpoint stores a change as its entry does, with a time. Parts add links to their log, and a request to their producer.
   static func most(by entry: PendingEntry) -> UInt64 {
@@ -28,14 +29,17 @@ struct StateGrowth: Sendable {
   }
 
   /// Call when a snapshot has replaced the state.
-  mutating func replaced(logs: Int) {
+  mutating func replaced(bytes: UInt64, logs: Int) {
     total += 1
-    (self.logs, isReplaced) = (UInt64(logs), true)
+    (self.logs, snapshot) = (UInt64(logs), (total, bytes))
   }
 
   /// The most by which the state can exceed `size.withAllowance`.
   func unmeasured(since size: StateSize) -> UInt64 {
-    total - size.growth + (logs - min(logs, size.logs)) * StateSize.bytesOfLog
+    let replaced: UInt64 =
+      size.growth < snapshot.growth ? max(snapshot.bytes, size.bytes) : size.bytes
+    let newLogs: UInt64 = logs - min(logs, size.logs)
+    return replaced - size.bytes + total - size.growth + newLogs * StateSize.bytesOfLog
   }
 
   /// Returns `total` as of the applied state, if that state is to be measured now.
@@ -45,7 +49,7 @@ struct StateGrowth: Sendable {
     pending entries: () -> [PendingEntry], at now: Instant
   ) -> UInt64? {
     guard size.growth == asked.growth, total > size.growth,
-      isReplaced || unmeasured(since: size) > headroom / 2
+      size.growth < snapshot.growth || unmeasured(since: size) > headroom / 2
         || lacksSpace
           && (logs < size.logs / 2 || now.since(asked.time) >= Self.interval(for: size)),
       index != asked.index
@@ -53,7 +57,7 @@ struct StateGrowth: Sendable {
     let pending: UInt64 = entries().reduce(0) { $0 + Self.most(by: $1) }
     asked.index = index
     guard total > size.growth + pending else { return nil }
-    (asked.growth, asked.time, isReplaced) = (total - pending, now, false)
+    (asked.growth, asked.time) = (total - pending, now)
     return asked.growth
   }
 }

@@ -44,7 +44,7 @@ extension Replica {
     switch result {
     case .saved: perform(core.handle(.hardStateSaved, at: now))
     case .truncated, .confirmed, .raised, .full: break
-    case .installed(let state): installed(state)
+    case .installed(let state, let bytes): installed(state, bytes: bytes)
     case .notInstalled: perform(core.handle(.snapshotFailed, at: now))
     case .needsSpace(let position):
       perform(core.handle(.snapshotFailed, at: now))

@@ -174,7 +174,7 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
       try engine.checkpoints.adoptSnapshot(state)
       known = state
       meter.noteSaved(bodyBytes: bytes.count)
-      return .installed(state)
+      return .installed(state, bytes: UInt64(bytes.count))
     }
   }
 

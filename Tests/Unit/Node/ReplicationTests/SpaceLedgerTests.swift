@@ -124,6 +124,14 @@ private struct Disks {
     }
   }
 
+  @Test func `the state of a snapshot counts until it is measured`() {
+    var growth = StateGrowth()
+    let before = StateSize(state, growth: 0)
+    growth.replaced(bytes: before.bytes + 9000, logs: state.logs.count)
+    #expect(growth.unmeasured(since: before) >= 9000)
+    #expect(growth.unmeasured(since: StateSize(state, growth: growth.total)) == 0)
+  }
+
   @Test func `adding stops first, then consumers wait, then long deletions, and last revocations`()
   {
     var disks = Disks(plan(full: 1 << 20, segmentBytes: 1 << 18), above: [0, 0, 0], state)
