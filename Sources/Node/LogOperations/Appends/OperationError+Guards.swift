@@ -17,15 +17,22 @@ extension OperationError {
         "two records for the log \"\(log)\" have the same id: nothing was written",
         metadata: [("log", log), ("term", "id")])
     case .restored: self.init(stale: "restored", why, "the cluster was restored or recovered")
-    case .recreated: self.init(stale: "recreated", why, "the log was deleted and created again")
+    case .recreated:
+      self.init(
+        stale: "recreated", why, "it is from another log, or one that was deleted and created again"
+      )
     case .removed: self.init(stale: "removed", why, "records after its offset were removed")
     case .beyondEnd:
       let ends: ArraySlice<UInt64> = why.numbers.dropFirst()
       self = .offsetOutOfRange(offset: why.number, available: (ends.min() ?? 0)..<(ends.max() ?? 0))
     case .notIndexed:
+      let remedy: String =
+        log == LogName.default
+        ? "name another log, created with `--index on`"
+        : "run `distlog-client log set \(log) --index on`"
       self.init(
         reason: .notIndexed,
-        "a guard needs an index, and the log \"\(log)\" has none: run `distlog-client log set \(log) --index on`",
+        "a guard needs an index, and the log \"\(log)\" has none: \(remedy)",
         metadata: [("log", log)])
     case .uncheckedID:
       self = .invalid(
