@@ -6,6 +6,7 @@
 import concurrent.futures
 import random
 import re
+import subprocess
 import sys
 
 import distlog
@@ -23,10 +24,9 @@ check = checks.Checks()
 def the_readme_is_right(cluster: clusters.Cluster, client: distlog.Client) -> None:
     lines = re.findall(r"^python3 Examples/bank/bank.py (.*?) +# (.*)", PROGRAM.with_name("README.md").read_text(), re.MULTILINE)
     equal(len(lines), 7)
-    program = f"import os, runpy; os.dup2(1, 2); os.chdir({str(cluster.workspace.path)!r}); " \
-              f"runpy.run_path({str(PROGRAM)!r}, run_name='__main__')"
     for words, says in lines:
-        with running(cluster.nodes[0], "-c", program, *words.split()) as process:
+        with running(cluster.nodes[0], PROGRAM, *words.split(), folder=cluster.workspace.path,
+                     stderr=subprocess.STDOUT) as process:
             equal(", ".join(process.stdout.read().decode().splitlines()), says, words)
             equal(process.wait(HANG), int(says.startswith("refused")), f"the exit code of {words}")
     client.delete_group("balances")
