@@ -25,7 +25,7 @@ import Testing
     let faults = [
       "indexRebuilt", "indexDiskFull", "diskFull", "restored", "bucketRead", "openTransaction",
     ]
-    expect(outcomes + faults, in: .guards, seeds: [2, 4, 6], seconds: 15)
+    expect(outcomes + faults, in: .guards, seeds: [2, 6, 16], seconds: 15)
   }
 
   @Test(.inSimulatorBuild)
