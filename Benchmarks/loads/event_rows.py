@@ -119,7 +119,7 @@ async def pipelined(options: argparse.Namespace, events: list[Event]) -> None:
 async def main() -> None:
     rows: list[str] = ["segments", "packs", "appends", "pipelined", "failover"]
     parser: argparse.ArgumentParser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--rows", nargs="+", choices=[*rows, "scale"], default=rows, help="scale needs 12 GB of page cache")
+    parser.add_argument("--rows", nargs="+", choices=[*rows, "scale"], default=rows, help="scale needs 10 GB of disk")
     parser.add_argument("--peers", nargs="*", choices=PEERS, default=list(PEERS))
     parser.add_argument("--entities", type=int, default=50_000)
     parser.add_argument("--thousands", type=int, default=10_000, help="of entities for scale, each with 10 events")

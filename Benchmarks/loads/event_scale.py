@@ -41,7 +41,13 @@ def fill(cluster: clusters.Cluster, entities: int, **config: int) -> None:
 async def scale(options: argparse.Namespace) -> None:
     async def histories(place: str) -> None:
         async def cost(load: tuple[Distlog, int]) -> float:
-            return await history_cost(load[0], list(map(entity, chance.sample(range(load[1]), options.calls))), EVENTS)
+            keys: list[str] = list(map(entity, chance.sample(range(load[1]), options.calls)))
+            # Only the second pass is sure to find its pages in the page cache.
+            for _ in range(2):
+                before: int = load[0].server.io()["read_bytes"]
+                used: float = await history_cost(load[0], keys, EVENTS)
+                note(f"{used:.0f} µs, and {(load[0].server.io()['read_bytes'] - before) // len(keys)} bytes from the disk")
+            return used
         title: str = f"a history of {EVENTS} events, from {place}"
         loads: dict[str, object] = {name: (Distlog(each.leader(), "events"), count) for name, (each, count) in sizes.items()}
         show(title, await medians(title, options.rounds, loads, cost), "small", 1.5)

@@ -231,18 +231,20 @@ async def postgresql(workspace: servers.Workspace, events: list[Event]) -> Async
         # It does not run as root, and no other user can enter the workspace.
         folder: str = stack.enter_context(tempfile.TemporaryDirectory(dir=workspace.path.parent))
         files: list[str] = [shutil.copy(path, folder) for path in (node.ca, node.certificate, node.key)]
-        options: dict[str, object] = {"cwd": folder, "user": "nobody" if os.geteuid() == 0 else None}
-        for path in [folder, *files] if options["user"] else []:
+        # With `user=`, subprocess would fork, which gRPC's threads do not always survive.
+        unprivileged: list[str] = ["setpriv", "--reuid=nobody", "--regid=nogroup", "--clear-groups"] if os.geteuid() == 0 else []
+        for path in [folder, *files] if unprivileged else []:
             shutil.chown(path, "nobody")
-        subprocess.run([f"{found[-1]}/initdb", "--username=root", "--auth=reject", "--locale=C", "--no-sync", "data"],
-                       stdout=subprocess.DEVNULL, check=True, **options)
+        subprocess.run([*unprivileged, f"{found[-1]}/initdb", "--username=root", "--auth=reject", "--locale=C", "--no-sync",
+                        "data"], stdout=subprocess.DEVNULL, check=True, cwd=folder)
         pathlib.Path(folder, "data/pg_hba.conf").write_text("hostssl all all 127.0.0.1/32 cert\n")
         settings: dict[str, object] = {
             "listen_addresses": "127.0.0.1", "port": port, "unix_socket_directories": "", "ssl": "on", "ssl_ca_file": files[0],
             "ssl_cert_file": files[1], "ssl_key_file": files[2], "shared_buffers": "1GB", "max_wal_size": "4GB",
             "checkpoint_timeout": "1h", "autovacuum": "off", "log_min_messages": "panic"}
         process: subprocess.Popen = stack.enter_context(running(
-            [f"{found[-1]}/postgres", "-D", "data", *(f"--{name}={value}" for name, value in settings.items())], port, **options))
+            [*unprivileged, f"{found[-1]}/postgres", "-D", "data", *(f"--{name}={value}" for name, value in settings.items())],
+            port, cwd=folder))
         address: str = (f"host=127.0.0.1 port={port} user=root dbname=postgres sslmode=verify-ca sslrootcert={root.ca} "
                         f"sslcert={root.certificate} sslkey={root.key}")
         checks.within(60, lambda: subprocess.run([f"{found[-1]}/pg_isready", "-q", "-d", address]).returncode == 0, "it is ready")
