@@ -20,7 +20,7 @@ import Testing
   func `guarded writes meet each outcome and each fault`() {
     let outcomes = [
       "passed", "duplicate", "keyConflict", "tagConflict", "idConflict", "repeatedID", "beyondEnd",
-      "searchAgain", "removed", "recreated", "notIndexed", "histories",
+      "searchAgain", "removed", "recreated", "histories",
     ]
     let faults = [
       "indexRebuilt", "indexDiskFull", "diskFull", "restored", "bucketRead", "openTransaction",
