@@ -190,7 +190,7 @@ let node: [Target] = [
   layer(
     "Node", "Administration",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "RPC",
-    "Replication", "Bucket", "ReplicaAccess", "ReplicaRunner", "LogOperations",
+    "Replication", "Coordinators", "Bucket", "ReplicaAccess", "ReplicaRunner", "LogOperations",
     products: nio),
   layer(
     "Node", "Joining",

@@ -11,7 +11,7 @@ package enum ArgumentRewriting {
     let after = arguments[(verb + 1)...]
     if ["consume", "cat", "tail"].contains(arguments[verb]) { try refuseMistakenFilter(after) }
     switch arguments[verb] {
-    case "produce":
+    case "produce", "erase":
       try refuseMistakenKey(before, after)
       return before + renamingKey(after, to: "--record-key")
     case "token": return before + renamingKey(after, to: "--signing-key")
@@ -110,7 +110,7 @@ package enum ArgumentRewriting {
       !has(options, "--tls-key"), !has(before, "--tls-key"), !has(before, "--key")
     else { return }
     throw ProgramFailure.usage(
-      "after produce, --key is the records' key, not the certificate's",
+      "after \(before.last ?? ""), --key is the records' key, not the certificate's",
       hint: "use --tls-key FILE for the certificate's key, --record-key TEXT for the records'")
   }
 

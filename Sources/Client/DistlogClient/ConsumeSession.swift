@@ -97,10 +97,10 @@ package final class ConsumeSession {
         try checkGap(of: batch)
         try options.requireAllPartitions(in: batch)
         options.advance(past: batch)
-        if options.isBackward {
-          firstGuard = firstGuard ?? batch.guard
-          batch.guard = firstGuard
-        }
+        firstGuard = firstGuard ?? batch.guard
+        if options.isBackward { batch.guard = firstGuard }
+        // Another server does not know that an erasure has followed the first records.
+        if let first = firstGuard { batch.guard?.erasures = first.erasures }
         if batch.count > 0 { unreadable = nil }
         if awaitsPosition, !batch.position.isEmpty { stream.take()?.cancel() }
         if batch.isStalled { await leaveStalledServer(isolation: actor) }

@@ -6,7 +6,7 @@ package enum AlarmKind: CaseIterable, Sendable {
   case bucketBehind, bucketNotOwned, bucketDamaged, groupBlocked, groupFailing
   case queueFull, queueUnreadable, idWindowShrunk, zoneMissing
   case certificateExpires, crlExpires, crlOutdated, rulesDiffer
-  case retentionDiffers, reloadFailed
+  case retentionDiffers, reloadFailed, erasureOverdue
 
   /// How `cluster health` counts an alarm.
   package enum Severity: Sendable {
@@ -119,6 +119,9 @@ package enum AlarmKind: CaseIterable, Sendable {
     case .idWindowShrunk: Row("ID_WINDOW_SHRUNK", .warning,
       "A queue has too many ids, and forgets them before their window ends. A late repeat of a job can run again.",
       "Shorten the id window with `queue set`, or give ids only to jobs that need one.")
+    case .erasureOverdue: Row("ERASURE_OVERDUE", .application,
+      "Erased bytes are still on a server or in the bucket after their deadline.",
+      "`distlog-client erasure list` shows where, and what to do.")
     case .zoneMissing: Row("ZONE_MISSING", .problem,
       "The leader lacks the named time zone, so the schedules in that zone add no jobs.",
       "Install or update the package tzdata on all servers. It needs no restart.")

@@ -8,7 +8,7 @@ package enum ErrorReason: CaseIterable, Sendable {
 
   case invalidArgument, malformedMessage, checksumMismatch, recordTooLarge, messageTooLarge
   case tooManyLogs, tooManyCursors, tooManyGroups, tooManyMembers, subjectLimit, tooManyKeys
-  case featureLevel
+  case featureLevel, erasureTooLarge
 
   case offsetOutOfRange, offsetTruncated, logNotFound, logExists, keyNotFound, latestUnknown
   case logReadOnly, logClosed, logPartitions, positionMismatch, offsetMismatch, sequenceGap

@@ -2,11 +2,12 @@
 ///
 /// 1. Remove the oldest segment, if a snapshot or repair requires that.
 /// 2. On a nearly full disk, free all possible space.
-/// 3. Compress an uncompressed pack.
-/// 4. Merge two small packs.
-/// 5. Rewrite a file that is half deleted, or a quarter for a pack with a compacted log.
-/// 6. Once there is space, replace a checkpoint written on a full disk.
-/// 7. Compress the oldest segment when it is due.
+/// 3. For an erasure, rewrite a file that has any dead record.
+/// 4. Compress an uncompressed pack.
+/// 5. Merge two small packs.
+/// 6. Rewrite a file that is half deleted, or a quarter for a pack with a compacted log.
+/// 7. Once there is space, replace a checkpoint written on a full disk.
+/// 8. Compress the oldest segment when it is due.
 package struct CleaningPlanner {
   /// Copying so much does not delay appends noticeably.
   private static let shortCopyBytes: UInt64 = 2 << 20
@@ -28,6 +29,7 @@ package struct CleaningPlanner {
     if layout.awaitsUpgrade, canWait { return .wait(.upgrade) }
     if let plan = obeyCluster() { return plan }
     if let plan = freeScarceSpace() { return plan }
+    if let plan = sweep() { return plan }
     if let plan = compressPack() { return plan }
     if let plan = mergeSmallPacks() { return plan }
     if let plan = dropDeadRecords() { return plan }
@@ -83,7 +85,24 @@ package struct CleaningPlanner {
     return free(openCandidate, deadOneIn: terms.pressure.deadOneIn)
   }
 
-  /// 3. The oldest pack that is not compressed is compressed. In this order, links still lead into the others.
+  /// 3. The file that is longest unchecked comes first, so that earlier sweeps end although new ones begin.
+  private func sweep() -> DiskPlan? {
+    guard terms.sweep > 0, terms.mayCompress, terms.ahead == nil else { return nil }
+    var files: [LogFile] = packs.filter(mayCopy)
+    if let oldest = segments.first, !layout.isFloorStuck, !layout.mayLackRecords,
+      oldest.kind == .openSegment
+        || mayCopy(oldest) && layout.coverage.lastPacked < oldest.first
+          && oldest.last < layout.keptForFollowers
+    {
+      files.append(oldest)
+    }
+    files.removeAll { $0.sweptIndex >= terms.sweep || layout.room.lackingBytes(toSweep: $0) > 0 }
+    return files.min { $0.sweptIndex < $1.sweptIndex }.map {
+      .step($0.kind == .openSegment ? .roll : .sweep($0), .erasure)
+    }
+  }
+
+  /// 4. The oldest pack that is not compressed is compressed. In this order, links still lead into the others.
   private func compressPack() -> DiskPlan? {
     guard canWait,
       let pack = packs.first(where: {
@@ -93,7 +112,7 @@ package struct CleaningPlanner {
     return .step(.copy(pack, .noLarger), .compression)
   }
 
-  /// 4. Two small neighbors are merged, unless the older is much larger. So a record is copied only a few times.
+  /// 5. Two small neighbors are merged, unless the older is much larger. So a record is copied only a few times.
   private func mergeSmallPacks() -> DiskPlan? {
     for (left, right) in zip(packs, packs.dropFirst())
     where left.rawBytes + right.rawBytes <= terms.segmentBytes
@@ -106,7 +125,7 @@ package struct CleaningPlanner {
     return nil
   }
 
-  /// 5. A file that is half dead is copied, and a pack with a compacted log if a quarter is.
+  /// 6. A file that is half dead is copied, and a pack with a compacted log if a quarter is.
   private func dropDeadRecords() -> DiskPlan? {
     guard terms.pressure < .high else { return nil }
     if let plan = layout.wantsSpace ? free(candidates, deadOneIn: 2) : freeOldestIfCheap() {
@@ -119,7 +138,7 @@ package struct CleaningPlanner {
     return nil
   }
 
-  /// 6. The floor moves past a checkpoint that only stands in, once there is room for proper ones.
+  /// 7. The floor moves past a checkpoint that only stands in, once there is room for proper ones.
   private func replaceStandIn() -> DiskPlan? {
     guard layout.checkpoints.hasStandIn, terms.mayPack, terms.pressure < .high,
       layout.room.fits(.optionalCheckpoint(2 * layout.checkpoints.current))
@@ -127,7 +146,7 @@ package struct CleaningPlanner {
     return moveFloor(.checkpoints)
   }
 
-  /// 7. The oldest segment is compressed when it is cold. If space is low, that is done at once, unless eviction frees it.
+  /// 8. The oldest segment is compressed when it is cold. If space is low, that is done at once, unless eviction frees it.
   private func compressSegment() -> DiskPlan? {
     guard let isCold = layout.isOldestCold, let oldest = segments.first, mayCompress(oldest),
       oldest.last <= terms.applied, oldest.last < layout.keptForFollowers,

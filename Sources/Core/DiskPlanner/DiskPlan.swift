@@ -12,6 +12,7 @@ package enum DiskPlan: Equatable, Sendable {
     case eviction = "only closed segments are evicted"
     case compression = "it is not compressed"
     case smallPacks = "they are small"
+    case erasure = "an erasure needs that"
   }
 
   package enum Wait: Equatable, Sendable {
@@ -38,6 +39,8 @@ package enum DiskStep: Equatable, Sendable {
   case count(LogFile)
   /// Replaces a pack, or the oldest segment, by a pack of its live records.
   case copy(LogFile, Size)
+  /// Replaces the oldest segment, or a pack that has any dead record, by a pack without one.
+  case sweep(LogFile)
   /// Makes the oldest segment a pack as it is, which takes no space.
   case link(LogFile)
   /// Replaces two packs by one, unless that is larger.
@@ -75,7 +78,7 @@ package enum DiskStep: Equatable, Sendable {
   package var concernsFloor: Bool {
     switch self {
     case .count, .merge: false
-    case .copy(let file, _): !file.isPack
+    case .copy(let file, _), .sweep(let file): !file.isPack
     case .link, .roll, .remove, .cut, .settle: true
     }
   }
@@ -105,6 +108,7 @@ extension DiskStep: CustomStringConvertible {
     switch self {
     case .count(let file): "counts the file of the entries \(file.indexes)"
     case .copy(let file, _): "copies the file of the entries \(file.indexes)"
+    case .sweep(let file): "sweeps the file of the entries \(file.indexes)"
     case .link(let file): "links the segment of the entries \(file.indexes)"
     case .merge(let left, let right): "merges the packs of the entries \(left.first...right.last)"
     case .roll: "closes the open segment"

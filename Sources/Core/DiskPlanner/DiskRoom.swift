@@ -54,3 +54,17 @@ package struct DiskRoom: Sendable {
     }
   }
 }
+
+extension DiskRoom {
+  /// Whether a sweep may replace a file by a larger one. What remains of a batch can take more space than the batch.
+  package func letsGrow(_ file: LogFile) -> Bool { fits(growth(of: file)) }
+
+  /// How much more space a sweep needs for a file, as far as that is known.
+  package func lackingBytes(toSweep file: LogFile) -> UInt64 {
+    guard file.sweptBytes > 0 else { return 0 }
+    return lackingBytes(
+      for: file.sweptBytes <= file.packBytes ? .smallerPack(file.sweptBytes) : growth(of: file))
+  }
+
+  private func growth(of file: LogFile) -> Need { .optionalPack(max(file.bytes, file.sweptBytes)) }
+}

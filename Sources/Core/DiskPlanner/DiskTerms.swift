@@ -15,6 +15,8 @@ package struct DiskTerms: Sendable {
   package var goal: UInt64 = 0
   /// The last entry of a damaged segment that the other servers have packed.
   package var damaged: UInt64 = 0
+  /// The entry of a sweep that this server has to do; 0 if there is none.
+  package var sweep: UInt64 = 0
   /// The first entry that a follower still needs.
   package var needed: UInt64 = .max
   /// The last entry that this server can expect to evict soon, if it needs the space.

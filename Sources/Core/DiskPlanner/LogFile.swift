@@ -34,6 +34,10 @@ package struct LogFile: Equatable, Sendable {
   package var live: Live = .estimated(0)
   /// Whether compaction has removed records of a log that this pack has.
   package var isCompacted: Bool = false
+  /// The file has no record that was dead as of this entry.
+  package var sweptIndex: UInt64 = .max
+  /// The size that a sweep has found its copy to have; 0 if that is unknown.
+  package var sweptBytes: UInt64 = 0
 
   package init(_ kind: Kind, _ indexes: ClosedRange<UInt64>, bytes: UInt64, rawBytes: UInt64? = nil)
   {

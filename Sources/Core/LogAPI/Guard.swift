@@ -9,6 +9,8 @@ package struct Guard: ProtobufMessage, Equatable {
   package var logID: UInt64 = 0
   /// The cluster's history at the time of the read; nil if any will do.
   package var history: UInt64?
+  /// One more than the number of the log's erasures when the read began; 0 if any will do.
+  package var erasures: UInt64 = 0
 
   package init() {}
 
@@ -19,6 +21,7 @@ package struct Guard: ProtobufMessage, Equatable {
     FieldDescription(3, "offset", .uint64),
     FieldDescription(4, "log_id", .uint64),
     FieldDescription(5, "history", .uint64),
+    FieldDescription(6, "erasures", .uint64),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -29,6 +32,7 @@ package struct Guard: ProtobufMessage, Equatable {
       case .varint(3): offset = try reader.varint()
       case .varint(4): logID = try reader.varint()
       case .varint(5): history = try reader.varint()
+      case .varint(6): erasures = try reader.varint()
       default: try reader.skip(tag)
       }
     }
@@ -40,5 +44,6 @@ package struct Guard: ProtobufMessage, Equatable {
     writer.varint(3, offset)
     writer.varint(4, logID)
     if let history { writer.varint(5, history, always: true) }
+    writer.varint(6, erasures)
   }
 }

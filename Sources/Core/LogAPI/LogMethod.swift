@@ -6,7 +6,7 @@ import GRPCWire
 /// `MethodDispatcher` where it runs and whether it is audited.
 package enum LogMethod: Int, CaseIterable, Sendable {
   case produce, produceStream, produceAll, consume, consumeStream, getLatest, getServers, initProducer
-  case createLog, updateLog, closeLog, deleteLog, truncateLog, describeLog, listLogs, findOffset
+  case createLog, updateLog, closeLog, deleteLog, truncateLog, describeLog, listLogs, findOffset, erase, listErasures
   case commitCursor, deleteCursor, getCursor, listCursors
   case getStatus, watchServers, addServer, promoteServer, removeServer, transferLeadership, finishUpgrade, checksum, backup
   case verifyBucket, takeOverBucket, saveBucket, discardRestorePoint
@@ -40,6 +40,8 @@ package enum LogMethod: Int, CaseIterable, Sendable {
     case .describeLog: Row("Logs/DescribeLog", DescribeLogRequest.self, LogInfo.self, ["describe"], .log, .reads)
     case .listLogs: Row("Logs/ListLogs", ListLogsRequest.self, ListLogsResponse.self, ["describe"], .several, .reads)
     case .findOffset: Row("Logs/FindOffset", FindOffsetRequest.self, FindOffsetResponse.self, ["consume"], .log, .reads)
+    case .erase: Row("Logs/Erase", EraseRequest.self, EraseResponse.self, ["truncate"], .logOrPrefix, .administers, [.anyServer, .lengthy], maxBytes: 512 << 10)
+    case .listErasures: Row("Logs/ListErasures", ListErasuresRequest.self, ListErasuresResponse.self, ["truncate", "cluster.read"], .several, .asksLeader, .anyServer)
 
     case .commitCursor: Row("Cursors/CommitCursor", CommitCursorRequest.self, CursorInfo.self, ["cursor"], .log, .administers, .anyServer)
     case .deleteCursor: Row("Cursors/DeleteCursor", DeleteCursorRequest.self, DeleteCursorResponse.self, ["cursor"], .log, .administers, .anyServer)

@@ -175,8 +175,13 @@ package final class Agent: Sendable {
     settings.onAppend = metrics.appended
     settings.tls = peers
     settings.completeReport = {
-      [metrics, ports, access, stopHold, version = configuration.version] report in
+      [metrics, ports, access, stopHold, slot, version = configuration.version] report in
       stopHold.complete(&report)
+      if let service = try? slot.current.get() {
+        service.core.addIndexes(to: &report)
+      } else {
+        report.sweptIndex = 0
+      }
       report.version = version
       report.accessRevision = access.revision
       report.certificateNotAfter = UInt64(clamping: ports.rpc?.certificateEnd ?? 0)
@@ -357,13 +362,16 @@ package final class Agent: Sendable {
     let split = SplitCheck(seeds: configuration.seeds, runner) { alarms.replace(.seeds, with: $0) }
     let surroundings = Task { [gate, endpoint, slot] in
       async let seeds: Void = split.run(endpoint)
+      async let erasures: Void? = (try? slot.current.get())?.core.keepErasures {
+        alarms.replace(.erasures, with: $0)
+      }
       var check = SurroundingsCheck(runner, alarms) {
         gate.rulesHash
       } queues: {
         await (try? slot.current.get())?.core.queues.summaries() ?? []
       }
       await check.run()
-      await seeds
+      _ = await (seeds, erasures)
     }
     running.withLock {
       $0.reloader = reloader

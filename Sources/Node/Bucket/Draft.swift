@@ -25,8 +25,12 @@ final class Draft<D: Disk> {
     throws -> Step<D>
   {
     let (new, bytes): (PackObject, [UInt8]) = try writer.finish(as: session.newName(.pack))
-    guard new.size <= most else { return try then() }
-    return session.upload(new.stored, bytes) { [self] in
+    return try new.size <= most ? upload(new, bytes, then: then) : then()
+  }
+
+  /// The same for a pack that is finished.
+  func upload(_ new: PackObject, _ bytes: [UInt8], then: @escaping Step<D>.Next) -> Step<D> {
+    session.upload(new.stored, bytes) { [self] in
       let first: Int =
         packs.firstIndex { $0.indexes.upperBound >= new.indexes.lowerBound } ?? packs.count
       let count: Int = packs.count { $0.indexes.overlaps(new.indexes) }

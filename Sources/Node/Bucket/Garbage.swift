@@ -15,6 +15,8 @@ final class Garbage<D: Disk> {
   /// The kept points as of this collection, and the objects of their manifests.
   private var kept: [KeptPoint] = []
   private var keptObjects: Set<ObjectName> = []
+  /// The first manifest that this collection leaves.
+  private var oldest: ObjectName?
 
   init(_ session: Session<D>) { self.session = session }
 
@@ -57,6 +59,7 @@ final class Garbage<D: Disk> {
   private func expire(before first: ObjectName, _ current: Manifest) -> Step<D> {
     session.list(ObjectName.Kind.manifest.prefix) { [self] items in
       let names: [ObjectName] = items.compactMap { ObjectName($0.name) }
+      oldest = (names.filter { $0 >= first || isKept($0) } + [current.name]).min()
       let expired: [String] = names.filter { $0 < first && !isKept($0) }.map(\.description)
       return try delete((expired + rehearsals(in: items, current))[...]) { [self] in
         known = known.filter { $0 >= first || isKept($0) }
@@ -81,7 +84,12 @@ final class Garbage<D: Disk> {
   private func read(_ names: ArraySlice<ObjectName>, _ current: Manifest) -> Step<D> {
     guard let name = names.first else {
       return ifOwner(of: current) { [self] in
-        sweep(.pack, current) { [self] in sweep(.checkpoint, current) { .done } }
+        sweep(.pack, current) { [self] in
+          sweep(.checkpoint, current) { [self] in
+            session.sweep.status.oldestManifest = oldest
+            return .done
+          }
+        }
       }
     }
     return .request { [self] in

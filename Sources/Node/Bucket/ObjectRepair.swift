@@ -51,7 +51,10 @@ struct ObjectRepair<D: Disk> {
         draft.session.needed[object.name] = needed.isEmpty ? nil : needed
         return try run(left: left)
       }
+      let live: LiveLogs = basis.live
       return .fetch(writer.nextIndex...last, from: others[turn % others.count]) { pieces in
+        var pieces: Pieces? = pieces
+        pieces?.sweep(by: live, draft.session.engine.options.decoder)
         guard let pieces, pieces.indexes.upperBound <= last, try writer.add(pieces) else {
           return fill(writer, object, turn: turn + 1, failures: failures + 1, left: left)
         }

@@ -102,9 +102,11 @@ final class Round<D: Disk> {
 
   private func repair() throws -> Step<D> {
     try ObjectRepair(draft: draft) { [self] in
-      cleans ? cleaner.run { [self] in .work(decide) } : .work(decide)
+      try cleans ? cleaner.run(then: sweep) : sweep()
     }.run()
   }
+
+  private func sweep() throws -> Step<D> { try ObjectSweep(draft).run { [self] in .work(decide) } }
 
   private func decide(_ basis: UploadBasis<D>) throws -> Step<D> {
     // Garbage goes only after a commit, so uploading the new entries again and again would fill the bucket.
@@ -224,6 +226,7 @@ final class Round<D: Disk> {
     }
     session.needed = session.needed.filter { names.contains($0.key) }
     session.cleaning.futile = session.cleaning.futile.filter { names.contains($0.key) }
+    session.sweep.note(committed: manifest)
     if manifest.isRestorePoint { (session.needsRestorePoint, hasSavedAll) = (false, true) }
     return try session.announce { .done }
   }

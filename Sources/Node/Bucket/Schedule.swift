@@ -42,6 +42,7 @@ final class Schedule<D: Disk> {
   private var nextCollection: Instant
   private var nextAudit: Instant = .zero
   private var nextRepair: Instant = .zero
+  private var nextSweep: Instant = .zero
   private var isRepairing: Bool = false
   /// When the last audit began, and the last one that has listed all objects.
   private var auditBegan: Instant = .zero
@@ -100,8 +101,10 @@ final class Schedule<D: Disk> {
     let repair: Instant =
       session.owner == nil || damagedPacks.isEmpty
       ? .never : wantsReexamination ? .zero : nextRepair
+    let sweep: Instant = session.owner != nil && session.sweep.hasWork ? nextSweep : .never
     return max(
-      uploads.pausedUntil, hasWork || uploads.failure != nil ? .zero : min(nextRestorePoint, repair)
+      uploads.pausedUntil,
+      hasWork || uploads.failure != nil ? .zero : min(nextRestorePoint, min(repair, sweep))
     )
   }
 
@@ -187,6 +190,8 @@ final class Schedule<D: Disk> {
     if isRepairing || now >= nextRepair {
       nextRepair = now + Self.repairInterval * UInt64(1 + session.damaged.count / 32)
     }
+    let isSweepStuck: Bool = !session.damaged.isEmpty || !session.sweep.failed.isEmpty
+    nextSweep = now + (isSweepStuck ? Self.repairInterval : session.options.retryDelay)
     if error == nil, work.hasSavedAll { saved = began }
     if error == nil, work.isRegular, work.hasSavedAll || session.owner == nil {
       nextRestorePoint = began + session.options.interval
@@ -238,6 +243,8 @@ final class Schedule<D: Disk> {
     )
     status.isDisputed = session.owners.isDisputed
     updatePhase()
+    status.sweep = session.sweep.status
+    (status.sweep.kept, status.sweep.failure) = (status.kept, status.detail)
   }
 
   private func updatePhase() {

@@ -59,6 +59,7 @@ final class Session<D: Disk> {
   /// The suspects that are known to be damaged, and need not be read again.
   var condemned: Set<ObjectName> = []
   var cleaning: CleaningProgress = CleaningProgress()
+  var sweep: SweepProgress = SweepProgress()
   /// Whether a server waits for a manifest to free space, and whether its disk is low on space.
   var isAwaited: Bool = false
   var isUrgent: Bool = false

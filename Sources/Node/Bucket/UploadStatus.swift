@@ -52,6 +52,7 @@ package struct UploadStatus: Sendable, Equatable {
   package var keepsGarbage: Bool = false
   /// The first objects that are damaged or lost, and not rewritten yet.
   package var damaged: [ObjectDamage] = []
+  package var sweep: BucketSweep = BucketSweep()
 
   package init() {}
 }

@@ -185,6 +185,7 @@ package final class Uploader<D: Disk> {
     let session: Session<D> = schedule.session
     if !suspects.isEmpty { schedule.suspect(exchange(&suspects, with: [])) }
     (session.isAwaited, session.isUrgent) = (replica.needsUpload, replica.needsUploadNow)
+    session.sweep.wanted = replica.states.applied.erasures.awaitedUpload
     if case .commit(let new, let then) = schedule.uploads.step,
       replica.states.applied.bucket.withoutNotes == new
     {

@@ -11,7 +11,7 @@ extension ReplicaSettings {
       [
         GroupCoordinator(groups), KafkaCoordinator(groups, settings),
         TransactionCoordinator(groups, settings), AccessCoordinator(),
-        QueueCoordinator(queues, zones: zones),
+        QueueCoordinator(queues, zones: zones), ErasureCoordinator(settings),
       ]
     }
   }

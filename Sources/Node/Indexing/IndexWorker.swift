@@ -1,3 +1,4 @@
+import Synchronization
 package import CommitLog
 package import LogState
 
@@ -37,6 +38,8 @@ package final class IndexWorker<D: Disk> {
   private var merges: [UInt64: [FileMerge<D>]] = [:]
   /// The logs whose last turn has failed. A failure is reported once.
   private var failing: Set<UInt64> = []
+  /// The sweep in progress: its entry, the logs as of its start, and those whose files may still have rows of gone records.
+  private var sweep: (entry: UInt64, logs: LogTable, left: Set<UInt64>)?
 
   /// - Parameters:
   ///   - margin: the free space that indexes must leave.
@@ -62,6 +65,7 @@ package final class IndexWorker<D: Disk> {
     do throws(CommitLogError) {
       if undecided == nil { undecided = Set(try indexes.logsWithStoredFiles()) }
       try indexes.folder.removeObsolete()
+      try finishSweep()
     } catch {
       report(error, of: 0)
       return .resting
@@ -69,8 +73,11 @@ package final class IndexWorker<D: Disk> {
     let changed: [UInt64]? = indexes.takeChanges()
     let (logs, history, entry): (LogTable, UInt64, UInt64) = state()
     enqueue(changed, in: logs, asOf: entry)
+    beginSweep(in: logs, asOf: entry)
     closeTablesIfScarce()
-    guard let id = queue.popFirst() else { return resting.isEmpty ? .idle : .resting }
+    guard let id = queue.popFirst() else {
+      return sweep?.left.isEmpty == true ? .worked : resting.isEmpty ? .idle : .resting
+    }
     var turn: Turn = .done
     if let named = logs[id: id], named.isIndexed {
       turn = work(on: AppliedLog(named, history: history, entry: entry), reader)
@@ -79,6 +86,7 @@ package final class IndexWorker<D: Disk> {
       failing.remove(id)
       indexes.drop(id, asOf: entry)
     }
+    if sweep?.left.contains(id) == true, isSwept(id, after: turn) { sweep?.left.remove(id) }
     switch turn {
     case .done: due.remove(id)
     case .again: queue.append(id)
@@ -112,6 +120,38 @@ package final class IndexWorker<D: Disk> {
     guard rows > indexes.memory.limits.allRows / 2 else { return }
     let open: [UInt64: TermIndex<D>] = indexes.all
     enqueue(open.filter { $0.value.closeTable(ofAtLeast: rows / open.count / 2) }.keys.sorted())
+  }
+
+  // MARK: Sweeping
+
+  private func beginSweep(in logs: LogTable, asOf entry: UInt64) {
+    guard sweep == nil, undecided?.isEmpty == true,
+      case let (wanted, done) = indexes.sweeps.withLock({ $0 }),
+      wanted != done, wanted <= entry, let stored = try? indexes.logsWithStoredFiles()
+    else { return }
+    // A merge goes by the state at its start.
+    stop()
+    let ids: Set<UInt64> = Set(stored).union(indexes.all.keys)
+    sweep = (wanted, logs, ids)
+    enqueue(ids.sorted())
+  }
+
+  /// Call when the obsolete files are removed.
+  private func finishSweep() throws(CommitLogError) {
+    guard let (entry, _, left) = sweep, left.isEmpty else { return }
+    try indexes.folder.sync()
+    indexes.sweeps.withLock { $0.done = entry }
+    sweep = nil
+  }
+
+  private func isSwept(_ id: UInt64, after turn: Turn) -> Bool {
+    guard let index = indexes.all[id] else { return turn == .done }
+    return !index.files.contains { isUnswept($0, of: id) }
+  }
+
+  private func isUnswept(_ file: IndexFile<D>, of id: UInt64) -> Bool {
+    guard let sweep, let log = sweep.logs[id: id] else { return false }
+    return AppliedLog(log, history: 0, entry: 0).remaining(of: file.offsets) < file.summary.records
   }
 
   // MARK: A log's turn
@@ -207,7 +247,7 @@ package final class IndexWorker<D: Disk> {
     let sizes: [MergePolicy.File] = free.map {
       MergePolicy.File(
         rows: $0.summary.rows, bytes: $0.summary.fileBytes, records: $0.summary.records,
-        remaining: log.remaining(of: $0.offsets))
+        remaining: log.remaining(of: $0.offsets), isUnswept: isUnswept($0, of: log.id))
     }
     let choice: MergePolicy.Choice = MergePolicy.choose(among: sizes, space: spaceForFile)
     guard case .merge(let places) = choice else { return choice }

@@ -9,6 +9,8 @@ enum MergePolicy {
     /// How many records it has rows of, and how many of those are left.
     let records: UInt64
     let remaining: UInt64
+    /// Whether a sweep needs it to be rewritten.
+    var isUnswept: Bool = false
 
     fileprivate var isHalfGone: Bool { rows > 0 && remaining <= records / 2 }
     /// What it adds to a merged file, at most about.
@@ -27,7 +29,9 @@ enum MergePolicy {
   ///   - files: in the order of their offsets.
   ///   - space: the size that a new file may have. Only asked if there is work.
   static func choose(among files: [File], space: () -> UInt64) -> Choice {
-    var candidates: [Range<Int>] = files.indices.filter { files[$0].isHalfGone }.map { $0..<$0 + 1 }
+    var candidates: [Range<Int>] = files.indices.filter {
+      files[$0].isHalfGone || files[$0].isUnswept
+    }.map { $0..<$0 + 1 }
     var later: UInt64 = files.reduce(0) { $0 + max(1, $1.rows) }
     for (place, file) in files.enumerated() {
       later -= max(1, file.rows)

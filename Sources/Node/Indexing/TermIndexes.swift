@@ -40,6 +40,8 @@ package final class TermIndexes<D: Disk>: Sendable {
   private let wake: @Sendable () -> Void
   private let state: Mutex<State> = Mutex(State())
   private let changes: Mutex<Changes> = Mutex(Changes())
+  /// The entry as of which the files are to have no row of a record that is gone, and the last one for which that was done.
+  let sweeps: Mutex<(wanted: UInt64, done: UInt64)> = Mutex((0, 0))
   /// By log, the files from before the start that no index has loaded; nil until they are listed. Held while an index is
   /// opened or dropped, which waits for the disk.
   private let stored: Mutex<[UInt64: [IndexFileName]]?> = Mutex(nil)
@@ -59,6 +61,17 @@ package final class TermIndexes<D: Disk>: Sendable {
   /// Has the worker look at the logs with these ids; nil: at all. Cheap, because each commit calls it.
   package func noteChanges(of logs: [UInt64]?) {
     if !changes.withLock({ $0.add(logs) }) { wake() }
+  }
+
+  /// Has the worker drop the rows of all records that are gone as of this applied entry, since a row tells whether a key was there.
+  /// Returns the entry as of which that is done.
+  package func sweep(asOf entry: UInt64) -> UInt64 {
+    let done: UInt64 = sweeps.withLock { sweeps in
+      sweeps.wanted = entry
+      return sweeps.done <= entry ? sweeps.done : 0
+    }
+    if done < entry { noteChanges(of: []) }
+    return done
   }
 
   /// Nil stands for all logs, as at the first call.

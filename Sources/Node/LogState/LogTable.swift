@@ -176,6 +176,7 @@ package struct LogTable: Sendable, Equatable {
         if !change.removed.isEmpty, let records = DeletionVector(encoded: change.removed) {
           log.remove(records)
         }
+        if change.isErasure { log.erasures += 1 }
         if let end = change.lastKept { log.note(end: end) }
         if let start = change.start { log.moveStart(to: start) }
         log.noteStream(change, in: index, at: time, room: room)

@@ -13,11 +13,13 @@ package struct NamedLog: Keyed, Equatable {
     let settings: LogSettings
     let compaction: CompactionState?
     let graces: RetentionGraces?
+    let erasures: UInt64
 
     init(
       _ name: String, _ created: UInt64, _ creator: String, _ settings: LogSettings,
-      _ compaction: CompactionState? = nil, _ graces: RetentionGraces? = nil
+      _ compaction: CompactionState? = nil, _ graces: RetentionGraces? = nil, erasures: UInt64 = 0
     ) {
+      self.erasures = erasures
       self.name = name
       self.created = created
       self.creator = creator
@@ -29,7 +31,7 @@ package struct NamedLog: Keyed, Equatable {
     static func == (left: Facts, right: Facts) -> Bool {
       (left.name, left.created, left.settings) == (right.name, right.created, right.settings)
         && left.creator == right.creator && left.compaction == right.compaction
-        && left.graces == right.graces
+        && left.graces == right.graces && left.erasures == right.erasures
     }
   }
 
@@ -125,7 +127,8 @@ package struct NamedLog: Keyed, Equatable {
   package var settings: LogSettings {
     get { facts.settings }
     set {
-      facts = Facts(name, created, creator, newValue, facts.compaction, facts.graces)
+      facts = Facts(
+        name, created, creator, newValue, facts.compaction, facts.graces, erasures: erasures)
       isWritable = newValue.isWritable
       copyFacts()
     }
@@ -134,7 +137,7 @@ package struct NamedLog: Keyed, Equatable {
   package internal(set) var compaction: CompactionState {
     get { facts.compaction ?? CompactionState() }
     set {
-      facts = Facts(name, created, creator, settings, newValue, facts.graces)
+      facts = Facts(name, created, creator, settings, newValue, facts.graces, erasures: erasures)
       copyFacts()
     }
   }
@@ -142,8 +145,18 @@ package struct NamedLog: Keyed, Equatable {
   package internal(set) var graces: RetentionGraces {
     get { facts.graces ?? RetentionGraces() }
     set {
-      facts = Facts(name, created, creator, settings, facts.compaction, newValue)
+      facts = Facts(
+        name, created, creator, settings, facts.compaction, newValue, erasures: erasures)
       copyFacts()
+    }
+  }
+
+  /// How many entries have erased records. A guard from before one of them is stale.
+  package internal(set) var erasures: UInt64 {
+    get { facts.erasures }
+    set {
+      facts = Facts(
+        name, created, creator, settings, facts.compaction, facts.graces, erasures: newValue)
     }
   }
 
@@ -307,7 +320,7 @@ extension NamedLog {
   init(_ state: NamedLogState) {
     facts = Facts(
       state.name, state.created, state.creator, state.settings ?? LogSettings(), state.compaction,
-      state.graces)
+      state.graces, erasures: state.erasures)
     hasLimits = facts.settings.hasLimits
     isWritable = facts.settings.isWritable
     let numbers = state.roots
@@ -370,5 +383,6 @@ extension NamedLog {
     if let extras { writer.messages(17, extras.ends) }
     writer.varint(18, UInt32(codec))
     if let graces = facts.graces { writer.message(19, graces) }
+    writer.varint(20, facts.erasures)
   }
 }

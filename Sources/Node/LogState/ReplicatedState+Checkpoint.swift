@@ -37,6 +37,7 @@ extension ReplicatedState {
     queues = QueueTable(checkpoint.queues)
     idleTime = checkpoint.idleTime
     doubtedUntil = checkpoint.doubtedUntil
+    erasures = checkpoint.erasures ?? Erasures()
     if let saved = checkpoint.access { access = AccessTable(saved: saved) }
     (bucket, lastChange) = (checkpoint.bucket ?? BucketState(), checkpoint.lastChange)
   }
@@ -65,6 +66,7 @@ extension ReplicatedState {
     checkpoint.queues = queues.saved
     checkpoint.idleTime = idleTime
     checkpoint.doubtedUntil = doubtedUntil
+    if erasures != Erasures() { checkpoint.erasures = erasures }
     checkpoint.access = access.saved
     checkpoint.transactions = transactions.states
     checkpoint.openRecords = logs.allOpen.states

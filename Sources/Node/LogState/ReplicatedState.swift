@@ -17,6 +17,7 @@ package struct ReplicatedState: Sendable {
   package internal(set) var kafkaGroups = KafkaGroupTable()
   package internal(set) var queues = QueueTable()
   package internal(set) var access: AccessTable = .init()
+  package internal(set) var erasures: Erasures = Erasures()
   /// The last stored time of the leaders' `IdleClock`, in nanoseconds.
   package internal(set) var idleTime: UInt64 = 0
   /// Each entry whose log time may be too early was appended before this time (`StampWatch`). It is `.max` while there can be
@@ -246,6 +247,7 @@ package struct ReplicatedState: Sendable {
       lastChange = entry.header.index
     }
     if all.doubtedUntil > 0 { doubtedUntil = all.doubtedUntil }
+    if let change = all.erasure { erasures.apply(change, in: entry.header.index) }
     if let changes = all.access { access.apply(changes, at: entry.header.logTime) }
     for change in all.groups { groups.apply(change) }
     for change in all.sequences { sequences.apply(change) }

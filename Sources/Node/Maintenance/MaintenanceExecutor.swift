@@ -10,6 +10,7 @@ package final class MaintenanceExecutor<D: Disk>: @unchecked Sendable {
   let meter: SpaceMeter<D>
   let checkpointer: Checkpointer<D>
   let survey: DiskSurvey<D>
+  package let sweeper: Sweeper<D>
   /// The pack that is being fetched from other servers.
   var draft: PackWriter<D>?
   var hasCheckedStart: Bool = false
@@ -29,6 +30,7 @@ package final class MaintenanceExecutor<D: Disk>: @unchecked Sendable {
     starts = LogStarts(engine)
     (missing, gaps) = (MissingRecords(engine), GapSearches(engine))
     survey = DiskSurvey(engine, meter, missing)
+    sweeper = Sweeper(engine, applied: applied)
     if applied.logs.mayHaveRemovals {
       engine.liveLogs =
         Liveness(of: applied, applied: applied.position.index, now: nil, sorts: true).all

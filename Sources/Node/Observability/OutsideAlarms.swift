@@ -4,7 +4,9 @@ import Synchronization
 
 /// Collects a server's alarms about matters outside the log. Safe to use from any thread.
 package final class OutsideAlarms: Sendable {
-  package enum Source: CaseIterable, Sendable { case files, otherServers, seeds, groups, stop }
+  package enum Source: CaseIterable, Sendable {
+    case files, otherServers, seeds, groups, erasures, stop
+  }
 
   private let runner: ReplicaRunner
   private let alarms = Mutex<[Source: [ServerAlarm]]>([:])

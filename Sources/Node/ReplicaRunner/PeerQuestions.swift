@@ -1,3 +1,4 @@
+import Maintenance
 package import ClusterProtocol
 import ReplicaAccess
 import LogAPI
@@ -111,6 +112,15 @@ extension ReplicaRunner {
     return report
   }
 
+  /// The answer to `ReportRequest.awaitedIndex`.
+  package func report(awaiting index: UInt64) async -> ServerReport {
+    if logs.index < index { await wait(within: .seconds(1)) { $0.appliedIndex >= index } }
+    var report: ServerReport = ServerReport()
+    report.name = status.members.first { $0.id == id }?.name ?? ""
+    (report.clusterID, report.appliedIndex) = ("\(identity.clusterID)", logs.index)
+    return report
+  }
+
   /// The status of this server, as reported to other servers.
   package var report: ServerReport {
     let status = status
@@ -138,6 +148,7 @@ extension ReplicaRunner {
     report.alarms = status.alarms
     report.featureLevel = FeatureLevel.current
     report.rulesHash = rulesHash.load(ordering: .relaxed)
+    (report.sweptIndex, report.unswept) = replica.disk.maintenance.sweeper.progress
     settings.completeReport(&report)
     return report
   }

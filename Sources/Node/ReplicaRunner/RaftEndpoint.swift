@@ -153,6 +153,9 @@ package final class RaftEndpoint: Sendable {
       method(.report) { [self] _ in
         reporter.withLock { $0 }.map { (runner) -> any ServerCallHandler in
           AsyncCall { (request: ReportRequest) -> Result<ServerReport, Status> in
+            if request.awaitedIndex > 0 {
+              return .success(await runner.report(awaiting: request.awaitedIndex))
+            }
             var report: ServerReport = await runner.reportWithBucket()
             report.revocations = runner.revocations.withLock { $0.text(for: request) }
             return .success(report)

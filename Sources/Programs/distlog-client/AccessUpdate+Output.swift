@@ -13,6 +13,13 @@ extension AccessUpdate {
   }
 
   func requireConfirmation() throws(ProgramFailure) {
+    try ProgramFailure.requireConfirmation(of: unconfirmed)
+  }
+}
+
+extension ProgramFailure {
+  /// - Parameter unconfirmed: the servers that have not confirmed a change.
+  static func requireConfirmation(of unconfirmed: [String]) throws(ProgramFailure) {
     guard !unconfirmed.isEmpty else { return }
     var failure = ProgramFailure(
       .unhealthy, code: .unconfirmed,

@@ -45,7 +45,7 @@ struct ConnectionOptions: ParsableArguments {
   @Option(
     name: [.customLong("key"), .customLong("tls-key")],
     help: ArgumentHelp(
-      "The certificate's private key; after `produce` and `token`: --tls-key. (DISTLOG_KEY)",
+      "The certificate's private key; after `produce`, `erase` and `token`: --tls-key. (DISTLOG_KEY)",
       valueName: "file"))
   var key: String?
 

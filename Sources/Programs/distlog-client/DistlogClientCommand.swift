@@ -17,7 +17,8 @@ struct DistlogClientCommand: ParsableCommand {
     subcommands: [
       ProduceCommand.self, ConsumeCommand.self, CatCommand.self, TailCommand.self, GetCommand.self,
       ServersCommand.self, ClusterCommand.self, LogCommand.self, CursorCommand.self,
-      GroupCommand.self, QueueCommand.self, TransactionCommand.self, BackupCommand.self,
+      GroupCommand.self, QueueCommand.self, TransactionCommand.self, EraseCommand.self,
+      ErasureCommand.self, BackupCommand.self,
       BucketCommand.self,
       BenchCommand.self, ContextCommand.self,
       UserCommand.self, AclCommand.self, VersionCommand.self,

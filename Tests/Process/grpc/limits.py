@@ -113,6 +113,8 @@ def valid_request(path, end, member):
         found.start, found.wait_ms = log_pb2.START_EARLIEST, 1
     elif method == "TruncateLog":
         found.name, found.before_offset = "default", end // 2
+    elif method == "Erase":
+        found.log, found.keys[:] = "limits-*", [b"limits"]
     elif method == "UpdateLog":
         found.name = "default"
     elif method == "GetLatest":

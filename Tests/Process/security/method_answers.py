@@ -40,6 +40,7 @@ REQUESTS = {
     "ListGroups": {}, "ReadGroup": SLOTS, "ReadRedriven": SLOTS, "HeartbeatGroup": {"group": "g"}, "CommitGroup": {"group": "g"},
     "LeaveGroup": {"group": "g"}, "DeleteGroup": {"group": "g"},
     "JoinGroup": {"group": "joined", "config": {"logs": ["default"]}},
+    "Erase": {"log": "l", "keys": [b"secret"]}, "ListErasures": {},
     "TruncateLog": {"name": "l", "before_offset": 1}, "CloseLog": {"name": "l"}, "DeleteLog": {"name": "l"},
     "CreateQueue": {"queue": "q", "if_not_exists": True}, "UpdateQueue": {"queue": "q", "config": {"max_attempts": 3}},
     "DescribeQueue": {"queue": "q"}, "ListQueues": {}, "WorkQueue": {"queue": "q", "worker": "w", "leave": True},

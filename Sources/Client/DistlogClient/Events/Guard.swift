@@ -13,6 +13,8 @@ public struct Guard: Sendable, Equatable {
   public let offset: UInt64
   private var logID: UInt64 = 0
   private var history: UInt64?
+  /// Rises with each erasure in the log.
+  var erasures: UInt64 = 0
 
   /// Creates a guard from a bare offset.
   public init(keys: [String] = [], tags: [String] = [], unchangedSince offset: UInt64) {
@@ -23,13 +25,13 @@ public struct Guard: Sendable, Equatable {
 
   init(_ message: LogAPI.Guard) {
     (keys, tags, offset) = (message.keys, message.tags, message.offset)
-    (logID, history) = (message.logID, message.history)
+    (logID, history, erasures) = (message.logID, message.history, message.erasures)
   }
 
   var message: LogAPI.Guard {
     var message: LogAPI.Guard = LogAPI.Guard()
     (message.keys, message.tags, message.offset) = (keys, tags, offset)
-    (message.logID, message.history) = (logID, history)
+    (message.logID, message.history, message.erasures) = (logID, history, erasures)
     return message
   }
 }

@@ -32,6 +32,7 @@ package struct Checkpoint: TableDrivenMessage {
   package var access: AccessChanges?
   package var queues: [QueueChange] = []
   package var doubtedUntil: UInt64 = 0
+  package var erasures: Erasures?
 
   package init() {}
 
@@ -68,6 +69,7 @@ package struct Checkpoint: TableDrivenMessage {
     .message(32, "access", \.access),
     .messages(33, "queues", \.queues),
     .fixed64(34, "doubted_until", \.doubtedUntil),
+    .message(35, "erasures", \.erasures),
   ]
 
   /// Field number of `logs`.

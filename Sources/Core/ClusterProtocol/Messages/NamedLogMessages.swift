@@ -13,6 +13,8 @@ package struct LogChanges: ProtobufMessage, Equatable {
   package var queues: [QueueChange] = []
   /// Replaces `ReplicatedState.doubtedUntil`, unless it is 0. Needs feature level 11.
   package var doubtedUntil: UInt64 = 0
+  /// Needs feature level 11.
+  package var erasure: ErasureChange?
 
   package init() {}
 
@@ -29,6 +31,7 @@ package struct LogChanges: ProtobufMessage, Equatable {
     FieldDescription(5, "access", .message, of: "raft.v1.AccessChanges"),
     FieldDescription(6, "queues", .message, of: "raft.v1.QueueChange", repeated: true),
     FieldDescription(7, "doubted_until", .fixed64),
+    FieldDescription(8, "erasure", .message, of: "raft.v1.ErasureChange"),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -41,6 +44,7 @@ package struct LogChanges: ProtobufMessage, Equatable {
       case .length(5): try reader.message(into: &access)
       case .length(6): try reader.message(appendingTo: &queues)
       case .fixed64(7): doubtedUntil = try reader.fixed64()
+      case .length(8): try reader.message(into: &erasure)
       default: try reader.skip(tag)
       }
     }
@@ -54,6 +58,7 @@ package struct LogChanges: ProtobufMessage, Equatable {
     writer.message(5, access)
     writer.messages(6, queues)
     writer.fixed64(7, doubtedUntil)
+    writer.message(8, erasure)
   }
 }
 
@@ -85,6 +90,9 @@ package struct LogChange: ProtobufMessage, Equatable {
   /// Replaces those of the log. Needs feature level 8.
   package var graces: RetentionGraces?
 
+  /// Whether `removed` is that of an erasure. Needs feature level 11.
+  package var isErasure: Bool = false
+
   package init() {}
 
   package init(of log: UInt64) { self.log = log }
@@ -105,6 +113,7 @@ package struct LogChange: ProtobufMessage, Equatable {
     FieldDescription(12, "compaction", .message, of: "raft.v1.CompactionState"),
     FieldDescription(13, "last_kept", .message, of: "raft.v1.DeletedLog"),
     FieldDescription(14, "graces", .message, of: "raft.v1.RetentionGraces"),
+    FieldDescription(15, "is_erasure", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -124,6 +133,7 @@ package struct LogChange: ProtobufMessage, Equatable {
       case .length(12): try reader.message(into: &compaction)
       case .length(13): try reader.message(into: &lastKept)
       case .length(14): try reader.message(into: &graces)
+      case .varint(15): isErasure = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -144,6 +154,7 @@ package struct LogChange: ProtobufMessage, Equatable {
     writer.message(12, compaction)
     writer.message(13, lastKept)
     writer.message(14, graces)
+    writer.bool(15, isErasure)
   }
 }
 
@@ -211,6 +222,8 @@ package struct NamedLogState: TableDrivenMessage, Equatable {
   package var codec: UInt32 = 0
   /// Needs feature level 8.
   package var graces: RetentionGraces?
+  /// As in `NamedLog`.
+  package var erasures: UInt64 = 0
 
   package init() {}
 
@@ -235,5 +248,6 @@ package struct NamedLogState: TableDrivenMessage, Equatable {
     .messages(17, "earlier_ends", \.earlierEnds),
     .uint32(18, "codec", \.codec),
     .message(19, "graces", \.graces),
+    .uint64(20, "erasures", \.erasures),
   ]
 }

@@ -3,12 +3,14 @@ package import Protobuf
 package struct ReportRequest: TableDrivenMessage {
   /// Asks for the revocation lists, unless they have this fingerprint; 0 does not ask.
   package var seenRevocations: UInt64 = 0
+  /// Unless it is 0, the server waits up to a second until its readers see this entry, and reports only `appliedIndex`.
+  package var awaitedIndex: UInt64 = 0
 
   package init() {}
 
   package static let descriptorName = "raft.v1.ReportRequest"
   package static let table: [TableField<Self>] = [
-    .fixed64(1, "seen_revocations", \.seenRevocations)
+    .fixed64(1, "seen_revocations", \.seenRevocations), .uint64(2, "awaited_index", \.awaitedIndex),
   ]
 }
 
@@ -51,6 +53,9 @@ package struct ServerReport: TableDrivenMessage {
   package var conditions: UInt32 = 0
   /// The newest revocation lists in PEM form, if the request asks for them.
   package var revocations: [UInt8] = []
+  /// The last sweep of which the server's files are clean, and what keeps it from the next one.
+  package var sweptIndex: UInt64 = 0
+  package var unswept: String = ""
 
   package init() {}
 
@@ -83,5 +88,7 @@ package struct ServerReport: TableDrivenMessage {
     .uint64(24, "access_revision", \.accessRevision),
     .uint32(25, "conditions", \.conditions),
     .bytes(26, "revocations", \.revocations),
+    .uint64(27, "swept_index", \.sweptIndex),
+    .string(28, "unswept", \.unswept),
   ]
 }

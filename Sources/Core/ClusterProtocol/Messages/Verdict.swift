@@ -52,11 +52,13 @@ package struct GuardOrigin: TableDrivenMessage, Equatable {
   /// 0 if the client has given only an offset.
   package var log: UInt64 = 0
   package var history: UInt64?
+  /// As in `LogAPI.Guard`.
+  package var erasures: UInt64 = 0
 
   package init() {}
 
-  package init(offset: UInt64, log: UInt64 = 0, history: UInt64? = nil) {
-    (self.offset, self.log, self.history) = (offset, log, history)
+  package init(offset: UInt64, log: UInt64 = 0, history: UInt64? = nil, erasures: UInt64 = 0) {
+    (self.offset, self.log, self.history, self.erasures) = (offset, log, history, erasures)
   }
 
   package static let descriptorName: String = "raft.v1.GuardOrigin"
@@ -64,5 +66,6 @@ package struct GuardOrigin: TableDrivenMessage, Equatable {
     .uint64(1, "offset", \.offset),
     .uint64(2, "log", \.log),
     .optional(3, "history", \.history),
+    .uint64(4, "erasures", \.erasures),
   ]
 }

@@ -5,6 +5,8 @@ package struct PackSummary: Sendable {
   package static let headerBytes = UInt64(PackHeader.size)
 
   package let indexes: ClosedRange<UInt64>
+  /// No other local pack of this process has it.
+  package let id: UInt64
   /// Size of the file without its header; 0 for a remote pack.
   package let bytes: UInt64
   package let isRemote: Bool
@@ -25,8 +27,9 @@ package struct PackSummary: Sendable {
 
   init(
     _ header: PackHeader, _ sections: [PackSection], isGap: Bool = false, isSound: Bool = true,
-    isRemote: Bool = false
+    isRemote: Bool = false, id: UInt64 = 0
   ) {
+    self.id = id
     (self.sections, self.isGap, self.isSound, self.isRemote) = (sections, isGap, isSound, isRemote)
     (indexes, isSegment, isSorted) = (header.indexes, header.isSegment, header.isSorted)
     (defaultStart, defaultEnd) = (header.defaultStart, header.defaultEnd)
@@ -121,6 +124,22 @@ extension LogEngine {
     return zip(view.segments, ends).filter { $0.firstIndex < $1 }.map {
       ($0.firstIndex...$1 - 1, $0.end, $0 === view.segments.last)
     }
+  }
+
+  /// The files in the data folder that may have records, but are not part of the log: drafts, files that the reserve has yet to
+  /// overwrite, and what a repair has set aside.
+  package func strayFiles() throws(CommitLogError) -> (own: [String], saved: [String]) {
+    let view = currentView
+    let used: Set<String> = Set(
+      view.localPacks.compactMap { $0.file?.path } + view.segments.map { $0.store.path })
+    let own: [String] = try disk.names(in: folder).filter { name in
+      if ReserveName.isPart(name) { return ReserveName.number(of: name) == nil }
+      return [".pack", ".pack.new", ".store", ".store.new"].contains(where: name.hasSuffix)
+        && !used.contains(folder + "/" + name)
+    }
+    let data: String = folder.split(separator: "/", omittingEmptySubsequences: false).dropLast(2)
+      .joined(separator: "/")
+    return (own, try disk.names(in: data).filter { $0.hasPrefix("saved-") }.map { data + "/" + $0 })
   }
 
   /// When the oldest segment was last written, in nanoseconds since 1970.

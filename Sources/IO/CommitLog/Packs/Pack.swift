@@ -47,7 +47,7 @@ final class Pack<File: DiskFile>: Sendable {
   var isGap: Bool { file == nil && remote == nil }
 
   var summary: PackSummary {
-    PackSummary(header, sections, isGap: isGap, isSound: isSound, isRemote: isRemote)
+    PackSummary(header, sections, isGap: isGap, isSound: isSound, isRemote: isRemote, id: id)
   }
 
   func mayHave(_ log: UInt64) -> Bool { linkedLogs.withLock { $0?.contains(log) != false } }

@@ -119,8 +119,33 @@ package struct PieceReader<D: Disk> {
     }
     pieces.asOfIndex = max(pieces.asOfIndex, (earlier ?? logs).asOfIndex)
     if lacksRemoved { pieces.lacksRemoved = true }
-    if needsCut { pieces.cut(to: logs, cutsBatches ? decoder : nil) }
+    if needsCut { pieces.cut(to: logs, cutsBatches || logs.isExact ? decoder : nil) }
     return pieces
+  }
+
+  /// Whether a sorted pack of these entries has any byte of a dead record. Reads only headers, and the part in which the
+  /// default log starts. Throws `incomplete` if the pack lacks records by later deletions than `logs` know.
+  package func hasDeadRecords(in indexes: ClosedRange<UInt64>, by logs: LiveLogs)
+    throws(CommitLogError) -> Bool
+  {
+    var (next, isFound): (UInt64, Bool) = (indexes.lowerBound, false)
+    while next <= indexes.upperBound, !isFound {
+      let doubtful: Pieces = try read(next...indexes.upperBound) { part in
+        let live: LiveRecords? = logs.records(part.log)
+        guard live?.count(in: part.offsets) ?? 0 < part.storedCount else { return false }
+        if part.log == 0, live?.keeps(part.offsets) == true { return true }
+        isFound = true
+        return false
+      }
+      guard doubtful.asOfIndex <= logs.asOfIndex else { throw .incomplete(entries: indexes) }
+      let areEmpty: Bool = doubtful.allSatisfy { piece, bytes in
+        let run: RecordRun = RecordRun(
+          piece.content(in: bytes), piece.part.offsets, count: Int(piece.part.recordCount))
+        return logs.records(0)?.rest(of: run, in: piece.part).bytes.elementsEqual(run.bytes) == true
+      }
+      (next, isFound) = (doubtful.indexes.upperBound + 1, isFound || !areEmpty)
+    }
+    return isFound
   }
 
   /// Passes each part that a new pack of these entries would have to `body`, with an estimate of its size there. It takes

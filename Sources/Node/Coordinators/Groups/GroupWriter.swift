@@ -74,7 +74,7 @@ struct GroupWriter {
       guard isMember else { throw .fenced(nil) }
       edit.setSession(of: member, milliseconds: milliseconds)
     case .commit(var commit):
-      withholdLetters(of: &commit, by: request.subject)
+      withholdLetters(of: &commit, in: edit.group, by: request.subject)
       guard isMember || Mutant.groupIgnoresEpoch.isOn else { throw .fenced(nil) }
       if try edit.commit(commit) { outputs = commit.outputs } else { outcome.isDuplicate = true }
     case .leave(let member): edit.remove(member)
@@ -223,9 +223,16 @@ struct GroupWriter {
   }
 
   /// Drops the letters that their log would refuse. Their records then block their slots, and the rest of the commit is stored.
-  private mutating func withholdLetters(of commit: inout GroupCommit, by subject: String) {
+  /// Also drops those of records that were removed since the commit was checked: a copy must not outlive an erasure.
+  private mutating func withholdLetters(
+    of commit: inout GroupCommit, in group: ConsumerGroup, by subject: String
+  ) {
     for place in commit.steps.indices {
-      guard let letter = commit.steps[place].record?.letter else { continue }
+      guard let record = commit.steps[place].record, let letter = record.letter else { continue }
+      let slot: Int = Int(commit.steps[place].slot)
+      let isRemoved: Bool =
+        slot < group.slots.count && !group.slots[slot].isRedriving
+        && logs[record.log]?.removed.contains(record.offset) == true
       let name: String = letter.log
       let isWritable: Bool
       if let log = builder.existingLog(name == GroupSource.defaultLog ? nil : name) {
@@ -233,7 +240,7 @@ struct GroupWriter {
       } else {
         isWritable = builder.mayCreate(subject, name) && builder.refusalOfNewLog(by: subject) == nil
       }
-      if !isWritable { commit.steps[place].record?.letter = nil }
+      if isRemoved || !isWritable { commit.steps[place].record?.letter = nil }
     }
   }
 

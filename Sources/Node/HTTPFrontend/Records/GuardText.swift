@@ -26,10 +26,10 @@ enum GuardText {
     return guards
   }
 
-  /// The history is the last field, so a text that was cut short lacks it.
+  /// The count of erasures is the last field, so a text that was cut short lacks it.
   private static func parse(_ text: String) throws(OperationError) -> Guard {
     guard let bytes = try? PositionText.bytes(of: text), let seen = try? Guard(serialized: bytes),
-      seen.history != nil, !seen.keys.isEmpty || !seen.tags.isEmpty
+      seen.history != nil, seen.erasures != 0, !seen.keys.isEmpty || !seen.tags.isEmpty
     else {
       throw .badRequest(
         "Distlog-Guard must be that header of a read with key= or tag=, unchanged; for an offset, use ?unchangedSince="

@@ -3,7 +3,7 @@ import Synchronization
 
 /// The index files of all logs, which lie beside the segments. Any thread.
 ///
-/// The folder is never synced for them. A name that a power cut takes away only makes the index rebuild those rows.
+/// Only a sweep syncs the folder for them. A name that a power cut takes away only makes the index rebuild those rows.
 final class IndexFolder<D: Disk>: Sendable {
   /// They share the descriptors that connections have to leave free.
   private static var maxOpenFiles: Int { 64 }
@@ -83,6 +83,8 @@ final class IndexFolder<D: Disk>: Sendable {
       }
     }
   }
+
+  func sync() throws(CommitLogError) { try disk.syncFolder(folder) }
 
   var space: DiskSpace { disk.space(of: folder) }
 }

@@ -40,7 +40,7 @@ extension WriteCheck {
       count += terms.terms.count
       guard count <= TermSet.maxCount else { throw Self.tooManyTerms }
       let origin: GuardOrigin = GuardOrigin(
-        offset: given.offset, log: given.logID, history: given.history)
+        offset: given.offset, log: given.logID, history: given.history, erasures: given.erasures)
       checked.append(WriteCheck.Guard(terms, origin))
     }
     self.init(checked)

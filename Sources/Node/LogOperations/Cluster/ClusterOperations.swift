@@ -1,3 +1,4 @@
+package import Coordinators
 package import LogAPI
 package import ReplicaAccess
 
@@ -8,6 +9,11 @@ package protocol ClusterOperations: Sendable {
   func checkBucket() async
   func verifyBucket(_ request: VerifyBucketRequest) async throws(OperationError)
     -> VerifyBucketResponse
+
+  /// The members whose readers do not see this entry within a few seconds, by name.
+  func servers(behind index: UInt64) async -> [String]
+  /// Asks all members how far they have swept. For the leader.
+  func sweepSurvey() async -> SweepSurvey
 
   // The following methods change the cluster. They return nil on success, or else the reason for the failure.
   func add(_ request: AddServerRequest, _ rights: CallRights) async -> OperationError?

@@ -19,6 +19,9 @@ package struct LogHandle: Sendable {
   /// The group's `logsVersion` at the last refresh.
   private var version: Int?
 
+  /// As in `NamedLog`.
+  var erasures: UInt64 { named?.erasures ?? 0 }
+
   /// - Parameter named: nil for the default log.
   package init(_ named: NamedLog?, in group: any ReplicaAccess) {
     id = named?.id ?? 0

@@ -17,6 +17,7 @@ package struct MethodRouter: Sendable {
   /// With the features of this module.
   package init() {
     addLogs()
+    addErasures()
     addProducers()
     addCursors()
     addCluster()

@@ -60,6 +60,8 @@ package final class LogSource: ReadSource {
   private var stopOffset: UInt64?
   /// The stop before a backward read has lowered it.
   private var firstStop: UInt64?
+  /// The log's number of erasures when the first records were searched.
+  private var erasures: UInt64?
   /// Whether the last batch was complete.
   package private(set) var hasReportedEnd: Bool = false
   private var followsRetention = false
@@ -103,6 +105,7 @@ package final class LogSource: ReadSource {
     (seen.offset, seen.logID, seen.history) = (
       firstStop ?? min(next, end), log.id, histories.current
     )
+    seen.erasures = (erasures ?? log.erasures) + 1
     return seen
   }
   /// Whether the record that comes next is stable.
@@ -412,6 +415,7 @@ package final class LogSource: ReadSource {
     throws(OperationError) -> ReadStep
   {
     guard next < limit else { return .finished }
+    if erasures == nil { erasures = log.erasures }
     let step: ReadStep = try filter.step(in: next..<limit, of: log, limits, stop: stop)
     return filter.found == nil ? step : try read(deliver)
   }
@@ -419,6 +423,11 @@ package final class LogSource: ReadSource {
   private func finish(
     _ found: FilteredRead.Found, _ filter: FilteredRead, _ deliver: (Batch) -> Void
   ) throws(OperationError) -> ReadStep {
+    if case let removed = log.removed,
+      found.records.contains(where: { removed.contains($0.offset) })
+    {
+      return .more
+    }
     // The search has passed deleted records without a word. The next `read` reports that.
     if !followsRetention, found.lowest < found.start ?? log.offsets.lowerBound { return .more }
     if let failure = found.failure, found.records.isEmpty {

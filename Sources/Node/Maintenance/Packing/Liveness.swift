@@ -22,6 +22,8 @@ package struct Liveness: Sendable {
   /// Whether the cluster has `FeatureLevel.sortedPacks`. Packs then keep the part with a log's last deleted record until the
   /// leader has stored its place in `NamedLog.lastDeleted`.
   var sorts: Bool = false
+  /// As in `LiveLogs`. True while a sweep is open.
+  var isExact: Bool = false
 
   /// Only for the entries up to `asOfIndex`. Nil if the log does not exist.
   func records(of log: UInt64) -> LiveRecords? {
@@ -34,7 +36,11 @@ package struct Liveness: Sendable {
     return live
   }
 
-  package var all: LiveLogs { LiveLogs(asOfIndex: asOfIndex) { records(of: $0) } }
+  package var all: LiveLogs {
+    var logs: LiveLogs = LiveLogs(asOfIndex: asOfIndex) { records(of: $0) }
+    logs.isExact = isExact
+    return logs
+  }
 
   /// Whether it is certain without a read that a pack has only deleted records.
   package func isAllDeleted(_ pack: PackSummary) -> Bool {
@@ -65,6 +71,6 @@ extension Liveness {
       index: applied, asOfIndex: ahead ?? applied, lastRemovable: state.start.index,
       logs: state.logs,
       offsets: min(state.start.offset, state.tail.nextOffset)..<state.tail.nextOffset, now: now,
-      sorts: sorts)
+      sorts: sorts, isExact: !state.erasures.sweeps.isEmpty)
   }
 }

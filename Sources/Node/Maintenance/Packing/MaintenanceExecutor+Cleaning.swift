@@ -9,6 +9,7 @@ extension MaintenanceExecutor {
     throws(CommitLogError)
   {
     var layout: DiskLayout = try survey.layout(for: run, coverage)
+    if run.terms.sweep > 0 { sweeper.describe(&layout.files, engine.localPacks, run) }
     if Mutant.packsBeyondApplied.isOn {
       layout.terms.applied = max(layout.terms.applied, engine.firstIndex - 1)
     }
@@ -44,6 +45,10 @@ extension MaintenanceExecutor {
       return .counted(file, try survey.count(file, run, rest: file.isPack ? rest : {}))
     case .copy(let file, let size):
       let outcome: DiskStep.Outcome = try copy(file, size, run, rest: rest)
+      return try outcome == .done && !file.isPack
+        ? take(.remove, run, &result, rest: rest) : outcome
+    case .sweep(let file):
+      let outcome: DiskStep.Outcome = try sweep(file, run, rest: rest)
       return try outcome == .done && !file.isPack
         ? take(.remove, run, &result, rest: rest) : outcome
     case .link(let file):
@@ -82,6 +87,24 @@ extension MaintenanceExecutor {
       }
     let outcome = try write(first...file.last, bytes: estimate, atMost: most, run, rest: rest)
     if case .tooLarge(let bytes) = outcome { survey.note(file, size, took: bytes) }
+    return outcome
+  }
+
+  private func sweep(_ file: LogFile, _ run: PackingRun, rest: @escaping () -> Void)
+    throws(CommitLogError) -> DiskStep.Outcome
+  {
+    if file.isPack, try sweeper.check(packWith: file.last, run.liveness) { return .done }
+    let first: UInt64 = file.isPack ? file.first : engine.lastPacked + 1
+    guard first <= file.last else { return .stuck }
+    let outcome: DiskStep.Outcome = try write(
+      first...file.last, bytes: file.packBytes,
+      atMost: meter.room.letsGrow(file) ? .max : file.packBytes,
+      isSweep: true, run, rest: rest)
+    if case .tooLarge(let bytes) = outcome {
+      sweeper.note(file, needs: max(1, bytes), at: run.began)
+    } else {
+      try sweeper.check(packWith: file.last, run.liveness, isRewritten: true)
+    }
     return outcome
   }
 

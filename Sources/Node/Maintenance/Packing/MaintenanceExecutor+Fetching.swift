@@ -38,6 +38,8 @@ extension MaintenanceExecutor {
     else {
       return true
     }
+    var fetched = fetched
+    fetched.sweep(by: run.liveness.all, engine.options.decoder)
     if fetched.isUnlinked {
       guard featureLevel >= FeatureLevel.sortedPacks else {
         throw .laterVersion(what: "the response of another server", level: FeatureLevel.sortedPacks)
@@ -52,7 +54,6 @@ extension MaintenanceExecutor {
         try PackWriter(engine, from: wanted.lowerBound, name: "fetched")
       }
     defer { if self.draft == nil { draft.discard() } }
-    var fetched = fetched
     if Mutant.fetchedCountsAsCurrent.isOn { fetched.asOfIndex = 0 }
     let isValid = fetched.indexes.lowerBound == draft.nextIndex ? try draft.add(fetched) : true
     // A damaged pack still serves its other records, so it is replaced in one step.
@@ -117,8 +118,11 @@ extension MaintenanceExecutor {
         indexes.lowerBound >= engine.firstIndex || !missing.lacksRecords(liveness)
       else { return nil }
       if liveness.sorts { try engine.raiseFeatureLevel(to: FeatureLevel.sortedPacks) }
+      // The rest of a batch may be too large to send. The receiver cuts it.
+      var logs: LiveLogs = liveness.all
+      logs.isExact = false
       return try PieceReader(engine, reach: .disk, now: liveness.now).read(
-        indexes.lowerBound...min(indexes.upperBound, liveness.index), keeping: liveness.all,
+        indexes.lowerBound...min(indexes.upperBound, liveness.index), keeping: logs,
         maxBytes: maxBytes)
     }
   }

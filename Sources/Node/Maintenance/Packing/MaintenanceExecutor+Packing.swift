@@ -47,6 +47,7 @@ extension MaintenanceExecutor {
         result.failure = result.failure ?? error
       }
     }
+    if run.terms.sweep > 0 { sweeper.review(run, meter.room, after: result.failure) }
     let isPacking: Bool = result.goesOn && result.planned?.plan != .wait(.nextRun)
     result.wanted = nextToFetch(goal: run.terms.goal, isPacking: isPacking)
     return result
@@ -74,9 +75,11 @@ extension MaintenanceExecutor {
   /// - Parameters:
   ///   - bytes: an estimate of its size, if it may use the reserve.
   ///   - most: a sorted pack is given up if it is larger. Only writing it tells how well it compresses.
+  ///   - isSweep: whether no dead record may stay in order to save space.
   @discardableResult
   func write(
-    _ indexes: ClosedRange<UInt64>, bytes: UInt64?, atMost most: UInt64 = .max, _ run: PackingRun,
+    _ indexes: ClosedRange<UInt64>, bytes: UInt64?, atMost most: UInt64 = .max,
+    isSweep: Bool = false, _ run: PackingRun,
     rest: @escaping () -> Void = {}
   ) throws(CommitLogError) -> DiskStep.Outcome {
     let liveness = run.liveness
@@ -94,7 +97,8 @@ extension MaintenanceExecutor {
     if Mutant.stateAheadCountsAsApplied.isOn { logs.asOfIndex = liveness.index }
     if Mutant.cutCountsAsCurrent.isOn, hasRemovals { logs.asOfIndex = 0 }
     // The rest of a batch can take more space than the batch.
-    for cutsBatches in hasRemovals ? [true, false] : [true] {
+    for cutsBatches in (hasRemovals || liveness.isExact) && !isSweep ? [true, false] : [true] {
+      logs.isExact = isSweep || cutsBatches && liveness.isExact
       func fill(_ writer: PackWriter<D>) throws(CommitLogError) -> UInt64 {
         writer.pace(by: rest)
         try writer.add(through: indexes.upperBound) { (next) throws(CommitLogError) in

@@ -21,6 +21,9 @@ package struct PackingRun: Sendable {
   var skip: Skip?
   /// If `liveness` is ahead: what is live for this server's readers. They can use a new pack that lacks none of it.
   var applied: Liveness?
+  /// The entries of the open sweeps, and the current history.
+  var sweeps: [UInt64] = []
+  var history: UInt64 = 0
 
   /// Whether all members know packs that are whole segments.
   package var mayKeepSegments: Bool { terms.mayLink }

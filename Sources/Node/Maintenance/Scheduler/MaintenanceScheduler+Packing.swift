@@ -38,6 +38,7 @@ extension MaintenanceScheduler {
     guard settings.packs, facts.has(FeatureLevel.packs) else { return false }
     // The default log alone dies segment by segment. Only its open segment and the entries of commands are left to free.
     return facts.applied.logs.wasUsed || engine.lastPacked > 0
+      || facts.applied.erasures.lastSweep > 0
       || facts.has(FeatureLevel.segmentPacks) && pressure(facts) == .full
   }
 
@@ -72,6 +73,7 @@ extension MaintenanceScheduler {
     (terms.applied, terms.ahead) = (facts.appliedIndex, facts.ahead?.position.index)
     (terms.goal, terms.damaged) = (max(packing.damaged, snapshotGoal(facts)), packing.damaged)
     terms.needed = facts.neededByFollowers
+    terms.sweep = executor.sweeper.target(in: facts.applied.erasures)
     terms.leastGainOfRoll = min(terms.segmentBytes / 2, (facts.allowance ?? .max) / 4)
     return terms
   }
@@ -92,7 +94,8 @@ extension MaintenanceScheduler {
       isAlone: members == 1 && facts.isLeader && facts.hasCommittedInTerm,
       isStalled: fetcher.hasAskedAllInVain(members: members), fetched: fetched,
       applied: facts.ahead?.featureLevel == facts.applied.featureLevel
-        ? facts.liveness(of: facts.applied, ahead: nil) : nil)
+        ? facts.liveness(of: facts.applied, ahead: nil) : nil,
+      sweeps: facts.applied.erasures.sweeps.map(\.index), history: facts.applied.histories.current)
   }
 
   func startPacking(_ facts: ReplicaFacts) -> [MaintenanceStep] {

@@ -3,7 +3,7 @@ import ClusterProtocol
 package import CommitLog
 import Maintenance
 package import LogAPI
-import Replication
+package import Replication
 import LogState
 import NIOCore
 import Raft
@@ -188,6 +188,12 @@ package final class BucketRunner: @unchecked Sendable {
   }
 
   // MARK: Operators' requests
+
+  /// Empty unless this server leads.
+  package func sweep() async -> BucketSweep {
+    let status: UploadStatus? = try? await eventLoop.submit { [self] in review() }.get()
+    return status?.sweep ?? BucketSweep()
+  }
 
   /// This server's view. It has a `state` only on the leader.
   package func info() async -> BucketInfo {

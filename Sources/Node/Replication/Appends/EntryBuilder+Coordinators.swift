@@ -101,3 +101,22 @@ extension EntryBuilder {
     if all.isEmpty { append(changes, as: .groups) } else { append(all, with: changes) }
   }
 }
+
+/// The entries of erasures.
+extension EntryBuilder {
+  /// Appends these records as one entry, whatever the settings of their logs. Returns its parts.
+  /// - Parameter ids: those of the requests' logs, which exist and differ.
+  package mutating func append(tombstones requests: [AppendBatch.AtomicRequest], to ids: [UInt64])
+    -> [PartHeader]
+  {
+    guard !requests.isEmpty else { return [] }
+    append(zip(ids, requests).map { (log: $0, records: $1.records) }, with: LogChanges())
+    return entries.last?.parts ?? []
+  }
+
+  package mutating func append(_ change: ErasureChange, removing removals: [LogChange]) {
+    var changes: LogChanges = LogChanges(removals)
+    changes.erasure = change
+    append(changes)
+  }
+}

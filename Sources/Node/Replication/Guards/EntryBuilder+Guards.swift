@@ -140,6 +140,9 @@ extension EntryBuilder {
       if origin.log != 0, origin.log != request.id, !Mutant.guardOutlivesLog.isOn {
         return request.refusal(.recreated)
       }
+      if origin.erasures != 0, origin.erasures - 1 != logs[id: request.id]?.erasures {
+        return request.refusal(.erased)
+      }
       if case let offsets = request.offsets, origin.offset > offsets.upperBound,
         !Mutant.guardPassesEnd.isOn
       {

@@ -18,6 +18,8 @@ package struct GuardRefusal: Hashable, Sendable {
     case uncheckedID
     /// `number` is the place of the record in its request.
     case tooManyTags, tooManyIDs, compacted
+    /// The guard is stale.
+    case erased
   }
 
   package let kind: Kind

@@ -140,8 +140,13 @@ class Bucket:
         return [word for name, value in self.settings(**settings).items()
                 for word in (f"--bucket-{name.replace('_', '-')}", value)]
 
-    def get(self, name):
-        return self.store.must("GET", f"{self._path}/{urllib.parse.quote(name)}")
+    def get(self, name, missing_ok=False):
+        target = f"{self._path}/{urllib.parse.quote(name)}"
+        if not missing_ok:
+            return self.store.must("GET", target)
+        status, _, data = self.store.ask("GET", target)
+        checks.true(status in (200, 404), f"GET {name} has the status {status}")
+        return data if status == 200 else b""
 
     def put(self, name, data):
         self.store.must("PUT", f"{self._path}/{urllib.parse.quote(name)}", bytes(data))

@@ -82,6 +82,7 @@ struct ModelDisk {
       files[place].live = .counted(live[place])
       return .counted(file, live[place])
     case .copy(let file, let size): return try replace(at: place(of: file), count: 1, size)
+    case .sweep: throw Breach(what: "a file is swept without an erasure")
     case .merge(let left, let right):
       try require(right.isPack && right.first == left.last + 1, "only neighboring packs are merged")
       return try replace(at: place(of: left), count: 2, .noLarger)

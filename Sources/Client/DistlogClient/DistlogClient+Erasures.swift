@@ -1,0 +1,136 @@
+internal import LogAPI
+internal import Protobuf
+
+/// An erasure whose bytes may still be on a server or in the bucket. Times are in nanoseconds since 1970.
+public struct Erasure: Sendable, Equatable {
+  /// A server or the bucket that may still have erased bytes.
+  public struct Holder: Sendable, Equatable {
+    /// The server's name; nil for the bucket.
+    public var server: String?
+    /// Which files or objects these are, and what the sweep waits for.
+    public var detail: String
+  }
+
+  /// The id for `awaitErasure`.
+  public var id: UInt64
+  /// The name or pattern that was given; empty after `eraseDeleted`.
+  public var log: String
+  /// The name in the access rules of the client that has asked for it.
+  public var subject: String
+  /// Number of erased records.
+  public var records: UInt64
+  /// When they were erased.
+  public var erased: UInt64
+  /// When the sweep of their bytes begins at the latest.
+  public var sweep: UInt64
+  /// When their bytes have to be gone.
+  public var deadline: UInt64
+  /// Whether the sweep has begun.
+  public var isSweeping: Bool
+  /// Where its bytes may still be. Empty in an `ErasureResult`.
+  public var pending: [Holder]
+
+  init(_ info: ErasureInfo) {
+    (id, log, subject, records) = (info.id, info.log, info.subject, info.records)
+    (erased, sweep, deadline) = (info.erasedUnixNano, info.sweepUnixNano, info.deadlineUnixNano)
+    isSweeping = info.isSweeping
+    pending = info.pending.map {
+      Holder(server: $0.server.isEmpty ? nil : $0.server, detail: $0.detail)
+    }
+  }
+}
+
+/// What `erase` has removed.
+public struct ErasureResult: Sendable, Equatable {
+  /// Nil after a dry run.
+  public var erasure: Erasure?
+  /// Number of removed records.
+  public var records: UInt64
+  /// The same by the name of their log or partition.
+  public var logs: [String: UInt64]
+  /// The queues, and the log "default", that match the pattern and have records. They were not searched.
+  public var skipped: [String]
+  /// The servers that may still serve the records. They stop when they catch up.
+  public var unconfirmed: [String]
+}
+
+extension DistlogClient {
+  /// A log without an index is read completely.
+  private static let longestErasure: Duration = .seconds(86_400)
+
+  /// Removes the records that have one of these keys or tags, or one of these offsets, for good. Their bytes leave all
+  /// servers and the bucket by the erasure's deadline. Check the result's `unconfirmed`.
+  ///
+  /// - Parameters:
+  ///   - log: a named log, a topic, a partition, or a prefix with `*`.
+  ///   - keys: together with `tags`, at most 256.
+  ///   - tags: values of the header `distlog-tag`.
+  ///   - offsets: instead of keys and tags.
+  ///   - now: whether the sweep of the bytes begins at once, not after 7 days.
+  ///   - dryRun: whether only to count the records.
+  public func erase(
+    _ log: String, keys: [[UInt8]] = [], tags: [[UInt8]] = [], offsets: [UInt64] = [],
+    now: Bool = false, dryRun: Bool = false
+  ) async throws(DistlogError) -> ErasureResult {
+    var request: EraseRequest = EraseRequest()
+    (request.log, request.keys, request.tags, request.offsets) = (log, keys, tags, offsets)
+    (request.now, request.dryRun) = (now, dryRun)
+    return try await erase(request)
+  }
+
+  /// Orders a sweep of all that retention, truncation, compaction, queues and the deletion of logs have removed.
+  ///
+  /// - Parameter now: whether it begins at once, not after 7 days.
+  public func eraseDeleted(now: Bool = false) async throws(DistlogError) -> ErasureResult {
+    var request: EraseRequest = EraseRequest()
+    (request.deleted, request.now) = (true, now)
+    return try await erase(request)
+  }
+
+  /// Returns the erasures that are not finished, oldest first: this client's own, those of logs that it may truncate, and
+  /// with the right `cluster.read` all.
+  public func erasures() async throws(DistlogError) -> [Erasure] {
+    var request: ListErasuresRequest = ListErasuresRequest()
+    var all: [Erasure] = []
+    while true {
+      let page: ListErasuresResponse = try await erasurePage(request)
+      all += page.erasures.map { Erasure($0) }
+      guard page.more, let last = page.erasures.last else { return all }
+      request.after = last.id
+    }
+  }
+
+  /// Returns when no server and no object of the bucket has bytes of this erasure, which can take days.
+  ///
+  /// - Parameters:
+  ///   - id: of the erasure.
+  ///   - onProgress: gets the erasure each time that it is found unfinished.
+  public func awaitErasure(_ id: UInt64, onProgress: @Sendable (Erasure) -> Void = { _ in })
+    async throws(DistlogError)
+  {
+    var request: ListErasuresRequest = ListErasuresRequest()
+    request.id = id
+    var pause: Duration = .milliseconds(200)
+    while let info = try await erasurePage(request).erasures.first {
+      onProgress(Erasure(info))
+      guard (try? await Task.sleep(for: pause)) != nil else { throw .cancelled }
+      pause = min(pause * 5 / 4, .seconds(10))
+    }
+  }
+
+  private func erasurePage(_ request: ListErasuresRequest) async throws(DistlogError)
+    -> ListErasuresResponse
+  {
+    try await callLeader(.listErasures, request.serialized(), isRepeatable: true)
+  }
+
+  private func erase(_ request: EraseRequest) async throws(DistlogError) -> ErasureResult {
+    let response: EraseResponse = try await callLeader(
+      path: LogMethod.erase.path, request.serialized(), isRepeatable: true,
+      longPoll: Self.longestErasure)
+    return ErasureResult(
+      erasure: response.erasure.map { Erasure($0) }, records: response.records,
+      logs: Dictionary(response.logs.map { ($0.name, $0.records) }, uniquingKeysWith: +),
+      skipped: response.skipped, unconfirmed: response.unconfirmed)
+  }
+}

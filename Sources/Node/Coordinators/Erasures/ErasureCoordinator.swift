@@ -1,0 +1,125 @@
+import Maintenance
+import ClusterProtocol
+import CommitLog
+import LogState
+import Raft
+import Replication
+
+/// Writes the entries of erasures and sweeps, one request at a time. `Erasures` explains them.
+final class ErasureCoordinator: Coordinator {
+  /// A larger step waits for space, as those of compaction do.
+  private static let smallBytes: Int = 4 << 10
+
+  private let vectorLimit: Int
+  private var requests: [(id: UInt64, request: ErasureRequest)] = []
+
+  init(_ settings: ReplicaSettings) {
+    vectorLimit = settings.maintenance.compaction.deletionVectorBytes
+  }
+
+  var hasRequests: Bool { !requests.isEmpty }
+
+  func begin(_ request: ErasureRequest, id: UInt64, on host: any CoordinatorHost)
+    throws(CommandRefusal)
+  {
+    try host.requireWritable()
+    var need: SpaceRequest = .deletion
+    if case .erase(let step) = request {
+      let bytes: Int = step.marks.reduce(128) { $0 + $1.bytes }
+      let state: Int = step.marks.reduce(128) { $0 + $1.records.encodedBytes }
+      need =
+        bytes <= Self.smallBytes
+        ? SpaceRequest(.free, bytes: UInt64(bytes), state: UInt64(state))
+        : .removal(runs: state / 4, bytes: UInt64(bytes - state))
+    }
+    if try host.admit(need, for: request, id: id) { requests.append((id, request)) }
+  }
+
+  func takeAll() -> [UInt64] { exchange(&requests, with: []).map(\.id) }
+
+  func write(on host: any CoordinatorHost) {
+    let (id, request): (UInt64, ErasureRequest) = requests.removeFirst()
+    var entry: LogChanges = LogChanges()
+    var change: ErasureChange = ErasureChange()
+    switch request {
+    case .erase(let step):
+      let outcome: ErasureOutcome = erase(step, on: host)
+      return host.answerWhenCommitted([(id, .coordinated(CoordinatorAnswer(outcome)))])
+    case .sweep:
+      let (erasures, time): (Erasures, UInt64) = (host.latest.erasures, host.logTime)
+      guard erasures.isDue(at: time) else { break }
+      change.sweepTime = time
+      entry.changes = Self.removals(
+        ofTombstones: erasures.open.filter { Erasures.isReady($0, at: time) })
+    case .uploaded(let sweep): change.uploaded = sweep
+    case .finish(let index, let members):
+      // A server that has joined meanwhile may have got the records from one that was not clean yet.
+      if host.latest.members.allSatisfy({ members.contains($0.id) }) { change.finished = index }
+    }
+    guard change != ErasureChange() else { return host.emit(.resolved(id: id, .done)) }
+    entry.erasure = change
+    host.propose(.logs, entry)
+    host.answerWhenCommitted([(id, .done)])
+  }
+
+  private func erase(_ step: ErasureStep, on host: any CoordinatorHost) -> ErasureOutcome {
+    let room: Int = max(0, vectorLimit - host.latest.logs.reservedVectorBytes)
+    guard step.growth <= room else {
+      host.propose(.logs, LogChanges())
+      return .tooLarge(room: room, limit: vectorLimit)
+    }
+    var state: ErasureState = ErasureState()
+    (state.log, state.subject, state.time) = (step.log, step.subject, host.logTime)
+    state.id = step.id == 0 ? host.latest.histories.number(of: host.latest.tail.nextIndex) : step.id
+    var (removals, ends, compacted): ([LogChange], [UInt64: UInt64], [UInt64]) = ([], [:], [])
+    let tombstones: GroupOutputs = GroupOutputs()
+    for marks in step.marks {
+      guard let log = host.latest.logs[id: marks.log] else { continue }
+      var removal: LogChange = LogChange(of: log.id)
+      (removal.removed, removal.isErasure) = (marks.records.encoded, true)
+      removals.append(removal)
+      ends[log.id] = log.offsets.upperBound
+      state.records += marks.records.count
+      guard log.compacts, !log.isClosed, !marks.keys.isEmpty else { continue }
+      tombstones.add(marks.keys.map(Self.tombstone), log: log.name)
+      compacted.append(log.id)
+    }
+    let (erasures, keep): (Erasures, UInt64) = (host.latest.erasures, host.retention.bucketKeep)
+    // The keys of the tombstones are in an entry of their own, which comes first. A repeat of the erasure removes them.
+    host.proposeEntries { builder in
+      var builder: EntryBuilder = builder
+      for part in builder.append(tombstones: tombstones.requests, to: compacted) {
+        state.tombstones += [part.log, part.baseOffset, UInt64(part.recordCount), part.bytes]
+      }
+      state = erasures.adding(state, isUrgent: step.isUrgent, bucketKeep: keep)
+      var change: ErasureChange = ErasureChange()
+      change.erasure = state
+      builder.append(change, removing: removals)
+      return builder.entries
+    }
+    withExtendedLifetime(tombstones) {}
+    return .erased(state, entry: host.latest.position.index, ends: ends)
+  }
+
+  private static func tombstone(of key: [UInt8]) -> Record {
+    var record: Record = Record(value: [])
+    (record.key, record.hasNullValue) = (key, true)
+    return record
+  }
+
+  private static func removals(ofTombstones erasures: [ErasureState]) -> [LogChange] {
+    var runs: [UInt64: [DeletionVector.Run]] = [:]
+    let numbers: [UInt64] = erasures.flatMap(\.tombstones)
+    for place in stride(from: 0, to: numbers.count - 3, by: 4) {
+      let offsets: Range<UInt64> = numbers[place + 1]..<numbers[place + 1] + numbers[place + 2]
+      runs[numbers[place], default: []].append(
+        DeletionVector.Run(offsets, bytes: numbers[place + 3]))
+    }
+    return runs.sorted { $0.key < $1.key }.map { (id, own) -> LogChange in
+      var change: LogChange = LogChange(of: id)
+      change.removed =
+        DeletionVector(own.sorted { $0.offsets.lowerBound < $1.offsets.lowerBound }).encoded
+      return change
+    }
+  }
+}

@@ -1,0 +1,118 @@
+import Indexing
+import CommitLog
+package import ClusterProtocol
+import Coordinators
+import LogAPI
+import LogState
+import Protobuf
+import ReplicaAccess
+import Replication
+
+extension MethodRouter {
+  mutating func addErasures() {
+    add(.erase, MethodCall.erase)
+    add(.listErasures, MethodCall.listErasures)
+  }
+}
+
+extension EraseRequest: DetailedRequest {
+  /// A key or tag may name the very person who is erased.
+  var audited: [UInt8]? {
+    var shown: EraseRequest = self
+    (shown.keys, shown.tags) = ([], [])
+    return dryRun ? nil : shown.serialized()
+  }
+}
+
+extension MethodCall {
+  private static var erasuresInPage: Int { 500 }
+
+  fileprivate func erase(_ request: EraseRequest) async throws(OperationError) -> EraseResponse {
+    var eraser: Eraser = try Eraser(request, self)
+    return try await eraser.run()
+  }
+
+  fileprivate func listErasures(_ request: ListErasuresRequest) async throws(OperationError)
+    -> ListErasuresResponse
+  {
+    try requireLeader()
+    guard await core.runner.linearizableEnd() != nil,
+      let erasures = await core.runner.readState(\.erasures)
+    else { throw .noLeaderToAsk }
+    let seesAll: Bool = caller.permits("cluster.read", LogName.default)
+    let wanted: [ErasureState] = erasures.open.filter {
+      $0.id > request.after && (request.id == 0 || $0.id == request.id)
+    }
+    let shown: [ErasureState] = wanted.filter {
+      seesAll || $0.subject == caller.subject
+        || !$0.log.isEmpty && caller.permits("truncate", LogName.meant(by: $0.log))
+    }
+    // To a client that waits for this erasure, its absence would say that it is finished.
+    guard request.id == 0 || shown.count == wanted.count else {
+      throw .aclDenied(subject: caller.subject, action: "cluster.read", object: LogName.default)
+    }
+    var response: ListErasuresResponse = ListErasuresResponse()
+    guard !shown.isEmpty else { return response }
+    let survey: SweepSurvey = await core.cluster.sweepSurvey()
+    response.more = shown.count > Self.erasuresInPage
+    response.erasures = shown.prefix(Self.erasuresInPage).map { (erasure) -> ErasureInfo in
+      var info: ErasureInfo = ErasureInfo(erasure)
+      info.pending = survey.holders(of: erasure, among: erasures).map {
+        ErasureHolder(server: $0.server, detail: $0.detail)
+      }
+      return info
+    }
+    return response
+  }
+}
+
+extension ErasureInfo {
+  init(_ erasure: ErasureState) {
+    self.init()
+    (id, log, subject, records) = (erasure.id, erasure.log, erasure.subject, erasure.records)
+    (erasedUnixNano, sweepUnixNano) = (erasure.time, erasure.due)
+    (deadlineUnixNano, isSweeping) = (erasure.deadline, erasure.sweep > 0)
+  }
+}
+
+extension LogServiceCore {
+  /// Begins and finishes sweeps while this server leads, until the task is cancelled.
+  /// - Parameter raise: gets the alarms about erasures whenever they change.
+  package func keepErasures(raise: ([ServerAlarm]) -> Void) async {
+    var raised: [ServerAlarm] = []
+    while (try? await Task.sleep(for: .seconds(1))) != nil {
+      let alarms: [ServerAlarm] = runner.isLeader ? await advanceErasures() : []
+      if alarms.map(\.message) != raised.map(\.message) { raise(alarms) }
+      raised = alarms
+    }
+  }
+
+  /// A request that fails is made again next time.
+  private func advanceErasures() async -> [ServerAlarm] {
+    guard let (erasures, logTime) = await runner.readState({ ($0.erasures, $0.tail.lastLogTime) })
+    else { return [] }
+    let time: UInt64 = max(clock(), logTime)
+    if erasures.isDue(at: time) {
+      _ = await runner.request(.coordinated(ErasureRequest.sweep), by: nil)
+    }
+    if !erasures.sweeps.isEmpty, let request = await cluster.sweepSurvey().request(for: erasures) {
+      _ = await runner.request(.coordinated(request), by: nil)
+    }
+    guard case let late = erasures.open.count(where: { $0.deadline < time }), late > 0 else {
+      return []
+    }
+    let text: String =
+      "\(late) \(late == 1 ? "erasure has" : "erasures have") missed the deadline: "
+      + "`distlog-client erasure list` shows where bytes remain"
+    return [ServerAlarm(.erasureOverdue, text)]
+  }
+
+  /// Takes back a report's claim that the files are clean, until the indexes are clean too.
+  package func addIndexes(to report: inout ServerReport) {
+    guard report.sweptIndex > 0, case let swept = indexes.sweep(asOf: report.sweptIndex),
+      swept < report.sweptIndex
+    else { return }
+    report.sweptIndex = swept
+    report.unswept = "index files wait to be rewritten, which needs free disk space"
+  }
+}

@@ -1,0 +1,78 @@
+package import ClusterProtocol
+
+/// An erasure removes records from every read at once, and their bytes from every file by a deadline (rule 63).
+///
+/// 1. The leader searches the logs, and appends entries that add the records to the deletion vectors. The erasure is then *open*.
+/// 2. When the first open erasure is due, an entry begins a *sweep* for all that are ready. It also removes their tombstones.
+/// 3. Each server rewrites its files that have records which were dead by that entry, whatever has deleted them (`Sweeper`).
+///    The leader does the same for the bucket, and notes the first restore point without them (`ObjectSweep`).
+/// 4. The leader asks all members whether their files are clean, and looks whether the earlier restore points have expired
+///    (`SweepSurvey`). Then an entry finishes the sweep, and its erasures are forgotten.
+///
+/// While a sweep is open, a server drops each dead record from all that it packs, uploads or receives. So what is clean stays
+/// clean. When the sweep is finished, no member has such a record left to pass on.
+extension Erasures {
+  /// Times are in nanoseconds.
+  private static let day: UInt64 = 86_400_000_000_000
+  /// Beyond this, a new erasure joins the last one.
+  private static let maxOpen: Int = 10_000
+  /// How long readers get for the tombstones of an urgent erasure.
+  private static let leastTombstoneTime: UInt64 = 10_000_000_000
+
+  /// Whether an erasure needs its sweep to begin.
+  package func isDue(at time: UInt64) -> Bool { open.contains { $0.sweep == 0 && $0.due <= time } }
+
+  /// The last sweep, if the bucket has no restore point for it yet; otherwise 0.
+  package var awaitedUpload: UInt64 { sweeps.last?.manifest.isEmpty == true ? lastSweep : 0 }
+
+  /// The state of an erasure after an entry with more of its records.
+  /// - Parameters:
+  ///   - step: has the id, log and subject of the erasure, and the records, tombstones and time of the entry.
+  ///   - bucketKeep: how long replaced restore points stay.
+  package func adding(_ step: ErasureState, isUrgent: Bool, bucketKeep: UInt64) -> ErasureState {
+    var new: ErasureState = step
+    let old: ErasureState? =
+      open.last { $0.id == step.id } ?? (open.count >= Self.maxOpen ? open.last : nil)
+    new.tombstones += old?.tombstones ?? []
+    let soonest: UInt64 = new.tombstones.isEmpty ? 0 : Self.leastTombstoneTime
+    new.due = step.time + (isUrgent ? soonest : 7 * Self.day)
+    new.deadline = new.due + min(max(bucketKeep, Self.day), 1 << 62) + Self.day
+    guard let old else { return new }
+    (new.id, new.records) = (old.id, old.records + step.records)
+    new.deadline = min(old.deadline, new.deadline)
+    if !isUrgent { new.due = old.due }
+    if old.log != step.log { new.log = "*" }
+    return new
+  }
+
+  /// - Parameter index: of the entry with the change.
+  package mutating func apply(_ change: ErasureChange, in index: UInt64) {
+    if let erasure = change.erasure {
+      let place: Int = (open.lastIndex { $0.id < erasure.id } ?? -1) + 1
+      let replaces: Bool = place < open.count && open[place].id == erasure.id
+      open.replaceSubrange(place..<place + (replaces ? 1 : 0), with: [erasure])
+    }
+    if change.sweepTime > 0 {
+      for place in open.indices where Self.isReady(open[place], at: change.sweepTime) {
+        (open[place].sweep, open[place].tombstones) = (index, [])
+      }
+      sweeps.append(SweepState(index: index))
+      lastSweep = index
+    }
+    if let uploaded = change.uploaded {
+      for place in sweeps.indices where sweeps[place].index <= uploaded.index {
+        if sweeps[place].manifest.isEmpty { sweeps[place].manifest = uploaded.manifest }
+      }
+    }
+    guard change.finished > 0 else { return }
+    sweeps.removeAll { $0.index <= change.finished }
+    open.removeAll { (1...change.finished).contains($0.sweep) }
+  }
+
+  /// Whether a sweep that begins at this time serves the erasure. Another one's haste must not take its tombstones away
+  /// before caches have had a day to read them.
+  package static func isReady(_ erasure: ErasureState, at time: UInt64) -> Bool {
+    erasure.sweep == 0
+      && (erasure.tombstones.isEmpty || min(erasure.due, erasure.time + day) <= time)
+  }
+}
