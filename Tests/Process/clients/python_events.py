@@ -154,6 +154,20 @@ def tasks_that_race_count_without_a_gap(cluster: kafkas.Cluster, client: Client)
 
 
 @check
+def an_erasure_removes_a_history_and_makes_its_guard_stale(_: kafkas.Cluster, client: Client) -> None:
+    client.create_log("people", index=True)
+    client.produce(Record("1", key="alice"), Record("2", key="bob", tags=["vip"]), Record("3", key="alice"), log="people")
+    guard: distlog.Guard = client.history("people", key="alice").guard
+    equal((client.erase("people", tag="vip", dry_run=True).logs, client.erasures()), ({"people": 1}, []))
+    result: distlog.ErasureResult = client.erase("people", key="alice")
+    equal((result.records, result.unconfirmed, values(client, "people")), (2, [], ["2"]))
+    raises(distlog.GuardStale, lambda: client.produce(Record("4", key="alice"), log="people", guard=guard), "erased")
+    equal([(each.id, len(each.pending)) for each in client.erasures()], [(result.erasure.id, 3)])
+    client.await_erasure(client.erase_deleted(now=True).erasure.id)
+    equal(client.erasures(), [])
+
+
+@check
 def wrong_arguments_are_named(_: kafkas.Cluster, client: Client) -> None:
     for options, says in ({}, "a key or a tag"), ({"key": ""}, "empty"), ({"key": "a", "limit": 0}, "1 or more"):
         raises(ValueError, lambda options=options: client.history("any", **options), says)

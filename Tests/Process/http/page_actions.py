@@ -142,6 +142,24 @@ def retention_deletes_only_what_was_previewed_and_confirmed(site, page):
 
 
 @check
+def a_key_is_erased_after_its_preview(site, page):
+    site.client.create("-people")
+    site.client.log.Produce(pb.ProduceRequest(log="-people", records=[{"key": key, "value": key}
+                                                                      for key in (b"-a", b"b", b"-a")]), timeout=HANG)
+    show(page, "topic=-people")
+    press(page, "Erase")
+    enter(page, term="-a")
+    confirm(page, "erases 2 records", "#action-preview")
+    true("2 records" in site.shell(command(page, "--dry-run")), "the command erases as many")
+    equal(len(site.client.read("-people")), 3, "the records before the confirmation")
+    confirm(page, "2 records erased")
+    equal(site.client.read("-people"), [b"b"])
+    press(page, "Erase")
+    until(page, "#action-about", "Open: 2 records")
+    page.keyboard.press("Escape")
+
+
+@check
 def a_group_is_repaired_with_the_keyboard(site, page):
     worker = Worker(site.leader, "-mail")
     site.client.produce("-mail", *[ODD.encode()] * 4)

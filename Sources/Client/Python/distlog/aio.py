@@ -22,6 +22,7 @@ from . import forks, guards, jobs, topics
 from .administration import AdministrationCalls
 from .cluster import Cluster, is_temporary, trace_metadata
 from .consumer import Consumer
+from .erasures import ErasureCalls
 from .groups.calls import GroupCalls, GroupOptions, config_of, start_of
 from .groups.session import Session
 from .histories import HistoryCalls
@@ -49,7 +50,8 @@ if TYPE_CHECKING:
     from typing_extensions import Unpack
 
 
-class Client(LogCalls, HistoryCalls, GroupCalls, QueueCalls, ScheduleCalls, TransactionCalls, UserCalls, AdministrationCalls):
+class Client(LogCalls, HistoryCalls, GroupCalls, QueueCalls, ScheduleCalls, TransactionCalls, UserCalls,
+             ErasureCalls, AdministrationCalls):
     """A client of one cluster. Goes on at another server when one fails. Can be shared by any number of tasks,
     by event loops, and with forked children.
 

@@ -2,6 +2,7 @@
 
 from . import aio
 from .client import Client, Producer
+from .erasures import Erasure, ErasureResult
 from .groups.calls import GroupInfo
 from .guards import Guard
 from .histories import History
@@ -21,7 +22,8 @@ from .users import AccessUpdate, Rule, UserInfo, random_password
 from .worker import work
 
 __all__ = ["NULL", "AccessDecision", "AccessUpdate", "Acknowledgement", "Append", "Batch", "BucketStatus", "BucketVerification",
-           "Checksum", "Client", "ClusterStatus", "Conflict", "Cursor", "DistlogError", "Gap", "GroupInfo", "Guard", "GuardStale",
+           "Checksum", "Client", "ClusterStatus", "Conflict", "Cursor", "DistlogError", "Erasure", "ErasureResult",
+           "Gap", "GroupInfo", "Guard", "GuardStale",
            "HandlerTimeout", "History", "Identity", "Job", "JobErrorSummary", "JobInfo", "LogInfo", "Member", "NeverRetry",
            "NotIndexed", "OpenTransaction", "PartitionOffset", "Producer", "QueueFull", "QueueInfo", "Record", "RetryAfter",
            "Rule", "ScheduleInfo", "Server", "Tail", "UserInfo", "Work", "aio", "random_password", "work"]

@@ -30,11 +30,11 @@ Guards = Guard | list[Guard] | tuple[Guard, ...] | None
 """One guard, or several that must all hold."""
 
 
-def terms_of(name: str, terms: Iterable[str | bytes]) -> list[bytes]:
-    """The keys or tags of the argument `name`."""
+def terms_of(name: str, terms: Iterable[str | bytes], one: str | bytes | None = None) -> list[bytes]:
+    """The keys or tags of the argument `name`, and `one` more."""
     if isinstance(terms, (str, bytes)):
         raise TypeError(f"`{name}` is a list, not one {type(terms).__name__}")
-    found: list[bytes] = [term.encode() if isinstance(term, str) else term for term in terms]
+    found: list[bytes] = [term.encode() if isinstance(term, str) else term for term in [*terms, one] if term is not None]
     if b"" in found:
         raise ValueError(f"one of the `{name}` is empty")
     return found

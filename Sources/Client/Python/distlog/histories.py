@@ -42,7 +42,7 @@ class HistoryCalls:
             raise ValueError("for the last records of a history, pass `backward=True` and `limit`")
         name: str = self._cluster.log(log)
         request: Any = _ConsumeRequest(
-            log=name, keys=_terms("keys", key, keys), tags=_terms("tags", tag, tags), backward=backward, limit=limit,
+            log=name, keys=terms_of("keys", keys, key), tags=terms_of("tags", tags, tag), backward=backward, limit=limit,
             stop="STOP_END" if stop is None else "STOP_OFFSET", stop_offset=stop, with_guard=True, max_records=_PAGE_RECORDS,
             wait_ms=_WAIT_MS, **start_fields(start))
         if not (request.keys or request.tags):
@@ -52,17 +52,15 @@ class HistoryCalls:
         while True:
             response: Any = await self._cluster.call("/log.v1.Log/Consume", request)
             history += [record_of(record, name) for record in response.records]
-            if guard is None or not backward:
+            if guard is None:
                 guard = response.guard
+            elif not backward:
+                guard.offset = response.guard.offset  # an erasure since the first page makes it stale
             if response.complete or len(history) == limit:
                 history.guard = guard_of(guard)
                 return history
             request.limit = limit - len(history) if limit else 0
             _continue(request, response)
-
-
-def _terms(name: str, one: str | bytes | None, more: Sequence[str | bytes]) -> list[bytes]:
-    return terms_of(name, more) + terms_of(name, () if one is None else [one])
 
 
 def _continue(request: Any, response: Any) -> None:

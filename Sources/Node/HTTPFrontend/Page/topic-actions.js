@@ -1,9 +1,9 @@
-// Create a topic, write a record, and abort a transaction.
+// Create a topic, write and erase records, and abort a transaction.
 import { act } from "./action.js";
 import { command } from "./command.js";
 import { readRetention, retentionFields } from "./retention.js";
 import { ask, base64, call, refusal, stream } from "./server.js";
-import { number, range, topicOf } from "./view.js";
+import { number, plural, range, timeText, topicOf } from "./view.js";
 
 /** Younger transactions are not shown: a healthy producer nearly always has one open. */
 const HELD_MS = 2000;
@@ -63,6 +63,41 @@ export async function writeRecord(log, isQueue) {
       { name: "value", label: "Value", rows: 5 }, { name: "headers", label: "Headers", rows: 2, placeholder: "name=value" },
     ],
     plan: (values) => planWrite(log, /^application\/json\b(?!-)/.test(head?.get("content-type")), values),
+  });
+}
+
+function describeErasure({ records = 0, deadlineUnixNano, isSweeping, pending = [] }) {
+  const places = isSweeping ? pending.map(({ server, detail }) => `${server ?? "the bucket"}: ${detail}`).join("; ") : "waits for the sweep";
+  return `Open: ${plural(+records, "record")}, due by ${timeText(deadlineUnixNano)} (${places}).`;
+}
+
+function planErasure(log, { by, term, sweep }) {
+  if (!term) throw refusal(`enter a ${by}`);
+  const request = { log, [`${by}s`]: [base64(term)], now: !!sweep };
+  async function preview() {
+    const { records = 0 } = await call("Logs/Erase", { ...request, dryRun: true });
+    return { text: `This erases ${plural(+records, "record")} for good.`, isLoss: true };
+  }
+  async function run() {
+    const { records = 0, erasure, unconfirmed } = await call("Logs/Erase", request);
+    const done = `${plural(+records, "record")} erased. The bytes will be gone by ${timeText(erasure.deadlineUnixNano)}.`;
+    if (unconfirmed) throw Object.assign(refusal(`${unconfirmed.join(", ")} may serve them until catching up`), { done });
+    return done;
+  }
+  return { command: command("erase", [log], { [by === "key" ? "record-key" : "tag"]: term, now: !!sweep }), preview, run };
+}
+
+export async function eraseRecords(log) {
+  const { erasures = [] } = await call("Logs/ListErasures", {}, AbortSignal.timeout(10000)).catch(() => ({}));
+  const open = erasures.filter(({ log: name = "*" }) => (name.endsWith("*") ? log.startsWith(name.slice(0, -1)) : topicOf(name) === log));
+  act({
+    title: `Erase from ${log}`, verb: "Erase", needs: [["truncate", log]],
+    about: ["No reader gets these records again. Backup files keep them.", ...open.slice(0, 3).map(describeErasure)].join(" "),
+    fields: [
+      { name: "by", label: "Records with this", choices: [["key", "key"], ["tag", "tag"]] }, { name: "term", label: "Key or tag" },
+      { name: "sweep", label: "Sweep their bytes", choices: [["", "in 7 days"], ["now", "at once"]] },
+    ],
+    plan: (values) => planErasure(log, values),
   });
 }
 

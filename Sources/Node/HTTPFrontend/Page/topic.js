@@ -5,7 +5,7 @@ import { pagedTable } from "./lists.js";
 import { changeRetention } from "./retention.js";
 import { setTitle } from "./router.js";
 import { call, json, poll, refusal } from "./server.js";
-import { heldBy, writeRecord } from "./topic-actions.js";
+import { eraseRecords, heldBy, writeRecord } from "./topic-actions.js";
 import { $, TIME_UNITS, ago, bytes, exact, facts, number, plural, putAll, range, settle, timeText, topicOf } from "./view.js";
 
 /** The queue that was shown last. Its other views have the right heading before the server has described it. */
@@ -24,7 +24,8 @@ export function showTitle(log, view, isQueue = log === lastQueue) {
   showTabs(log, view, isQueue);
   $("latest").hidden = $("history").hidden = isQueue;
   const write = { text: isQueue ? "Add a job" : "Write a record", action: () => writeRecord(log, isQueue) };
-  putAll($("actions"), isQueue ? [write] : [{ text: "Change retention", action: () => changeRetention(topicOf(log)) }, write]);
+  const erase = log === "default" ? [] : [{ text: "Erase", action: () => eraseRecords(topicOf(log)) }];
+  putAll($("actions"), isQueue ? [write] : [{ text: "Change retention", action: () => changeRetention(topicOf(log)) }, write, ...erase]);
 }
 
 function showContents(log) {
