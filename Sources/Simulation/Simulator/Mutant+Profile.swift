@@ -80,7 +80,8 @@ extension Mutant {
     case .groupIgnoresEpoch, .groupIgnoresStart, .groupRepeatAppends, .groupSkipsOnTakeover: .groups
     case .groupRedrivesTwice, .groupIgnoresPause: .groups
     case .compactsByUncommitted, .snapshotWithoutVectors, .readerIgnoresVector,
-      .packsByUncommittedRemovals, .cutCountsAsCurrent, .tombstoneFirst, .compactionStopsWhenFull:
+      .packsByUncommittedRemovals, .cutCountsAsCurrent, .tombstoneFirst, .compactionStopsWhenFull,
+      .sweepTrustsPacks, .sweepIgnoresSegments, .sweepIgnoresSilentServer:
       .compaction
     case .stableEndIgnoresOthers, .orderPassesOpen, .nextPassesOpen, .abortKeepsRecords,
       .abortMovesOffsets,
@@ -89,7 +90,7 @@ extension Mutant {
       .endNeedsSpace, .delayedEndAccepted, .historyKeepsTransactions:
       .transactions
     case .uploadsWithoutReadBack, .evictsWithoutReading, .restorePointOfLaterPacks,
-      .garbageIgnoresKeptManifests, .garbageIgnoresOrder:
+      .garbageIgnoresKeptManifests, .garbageIgnoresOrder, .sweepIgnoresRestorePoints:
       .bucket
     case .takeOverKeepsNothing, .garbageIgnoresKeptPoints, .movedClusterOwnsAlone,
       .bucketIgnoresOwner:

@@ -48,6 +48,7 @@ extension Simulation {
     package var partitionTrims: Int = 0
     /// Number of records that compaction has removed.
     package var removedRecords: Int = 0
+
     /// Number of committed transactions.
     package var transactions: Int = 0
     /// Number of handled jobs.

@@ -165,8 +165,9 @@ extension Simulation {
     _ node: Int, _ replica: Replica<SimulatedDisk>, since before: UInt64, _ run: PackingRun
   ) {
     let engine = replica.engine
-    // A pack stands beside its segment if an error has interrupted the step.
-    guard run.fetched == nil, run.mayKeepSegments, !mayRot(node),
+    // A pack stands beside its segment if an error has interrupted the step. A sweep may let a file grow.
+    guard run.fetched == nil, replica.applied.erasures.lastSweep == 0, run.mayKeepSegments,
+      !mayRot(node),
       engine.evictedThrough >= nodes[node].evicted,
       engine.lastPacked < engine.firstIndex, storedBytes(replica) > before
     else { return }

@@ -32,6 +32,8 @@ package struct Simulation {
   var topics: TopicClients?
   /// Nil outside the profiles `compaction`, `transactions` and `bucket`.
   var keyed: KeyedClients?
+  /// Nil unless `Options.hasSweeps`.
+  var sweeps: SweepChecker?
   /// Nil outside the profiles of the same names.
   let guards: GuardClients?
   let holds: HoldClients?

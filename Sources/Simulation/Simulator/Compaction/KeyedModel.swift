@@ -25,6 +25,11 @@ struct KeyedModel {
 
   subscript(log: NamedLog) -> KeyedLog { logs[log.id] ?? KeyedLog(name: log.name) }
 
+  /// The first of these offsets whose record was dead as of an entry. Nil also if the log is not one of this model.
+  func firstDead(among offsets: Range<UInt64>, of log: UInt64, asOf index: UInt64) -> UInt64? {
+    logs[log]?[offsets].first { min($0.removedBy, $0.deletedBy) <= index }?.record.offset
+  }
+
   /// Describes a record that compaction has yet to remove.
   var obsolete: String? {
     logs.values.filter { checksHolds || $0.name != KeyedClients.Log.held.rawValue }

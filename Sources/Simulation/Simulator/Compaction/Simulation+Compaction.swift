@@ -15,6 +15,7 @@ extension Simulation {
     clients.model.checksHolds = !hasFiniteDisks
     keyed = clients
     queue.add(.keyedLogs, at: Plan.second / 2)
+    if options.hasSweeps { sweeps = SweepChecker(seed: options.seed) }
   }
 
   /// Short steps, so that faults hit within passes. In some runs, the keys do not fit into one pass.
@@ -36,6 +37,7 @@ extension Simulation {
     )
     readSomeKeys(reading)
     readHistory(reading)
+    useSweeps(running)
     guard !leaders.isEmpty, case let node = leaders[named.random.below(leaders.count)],
       let leader = nodes[node].replica
     else { return }
@@ -73,7 +75,7 @@ extension Simulation {
   // MARK: Checks
 
   /// Runs a check of a node's records, with a model that has all committed entries.
-  private mutating func checkKeys(
+  mutating func checkKeys(
     _ node: Int, _ what: String = "", mustBeComplete: Bool = false,
     _ body: (inout KeyedClients) throws -> Void
   ) {

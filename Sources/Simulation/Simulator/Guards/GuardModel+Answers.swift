@@ -100,7 +100,7 @@ extension GuardModel {
     case .recreated: return origins.contains { $0.log != 0 && $0.log != verdict.log }
     case .removed: return write.guards.contains { hasLost(after: $0, in: verdict.log) }
     case .beyondEnd: return origins.contains { $0.offset > verdict.end }
-    case .uncheckedID, .tooManyTags, .tooManyIDs, .compacted: return false
+    case .uncheckedID, .tooManyTags, .tooManyIDs, .compacted, .erased: return false
     }
   }
 }
