@@ -14,6 +14,7 @@ import time
 from collections.abc import Callable, Iterator
 from unittest import mock
 
+import erasure_rows
 import event_scale
 from event_stores import (
     NO_PACKS, WRITERS, Distlog, Event, Store, Unguarded, await_packs, entity, event_value, history_cost, jetstream, medians,
@@ -117,7 +118,7 @@ async def pipelined(options: argparse.Namespace, events: list[Event]) -> None:
 
 
 async def main() -> None:
-    rows: list[str] = ["segments", "packs", "appends", "pipelined", "failover"]
+    rows: list[str] = ["segments", "packs", "appends", "pipelined", "failover", "erasures"]
     parser: argparse.ArgumentParser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rows", nargs="+", choices=[*rows, "scale"], default=rows, help="scale needs 10 GB of disk")
     parser.add_argument("--peers", nargs="*", choices=PEERS, default=list(PEERS))
@@ -143,6 +144,8 @@ async def main() -> None:
         await pipelined(options, events)
     if "failover" in options.rows:
         event_scale.failover(options)
+    if "erasures" in options.rows:
+        await asyncio.to_thread(erasure_rows.erasures, options, keys, events, show)
     if "scale" in options.rows:
         await event_scale.scale(options)
 

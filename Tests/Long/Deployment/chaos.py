@@ -35,6 +35,7 @@ import time
 import grpc
 
 from chaos_accounts import Accounts
+from chaos_erasures import Erasures
 from chaos_jobs import Jobs
 from chaos_loads import Invoices, Logins, Names, Transfers, Updates
 from chaos_machine import DISK, MIB, Machine
@@ -229,7 +230,7 @@ class Run:
         self.cluster, self.machines, self.bucket, self.options = cluster, machines, bucket, options
         self.nemesis = Nemesis(cluster, machines, bucket, options)
         self.stack, self.logins, self.updates, self.transfers, self.invoices = contextlib.ExitStack(), None, None, None, None
-        self.jobs = self.accounts = None
+        self.jobs = self.accounts = self.erasures = None
         for machine in machines:
             self.nemesis.begin(machine, self.nemesis.versions[-1 if machine is not machines[0] else 0])
         Client(cluster.leader(60)).create("busy", retention_ms=1000 * AGE)
@@ -256,8 +257,8 @@ class Run:
         self.cluster.await_brokers()
         self.logins, self.updates, self.transfers = Logins(self.cluster), Updates(self.cluster), Transfers(self.cluster, self.stack)
         self.invoices, self.jobs = Invoices(self.cluster, self.stack), Jobs(self.cluster, self.stack)
-        self.accounts = Accounts(self.cluster, self.stack)
-        self.threads += [self._repeat(self.accounts.transfer, 0.5)]
+        self.accounts, self.erasures = Accounts(self.cluster, self.stack), Erasures(self.cluster, self.stack)
+        self.threads += [self._repeat(self.accounts.transfer, 0.5), self._repeat(self.erasures.erase, 5)]
         self.threads += [self._repeat(self.updates.write, 0.2), self._repeat(self.transfers.order, 2), self._repeat(self.invoices.order, 0.5),
                          self._repeat(self.logins.attempt, 0.5), self._repeat(self.jobs.add, 0.5), self._repeat(self.jobs.disturb, 4)]
 
@@ -290,6 +291,7 @@ class Run:
         self.logins.compare(node)
         self.jobs.compare(node)
         self.accounts.compare(node)
+        self.erasures.compare(node)
 
     def _repeat(self, function, pause):
         def run():
@@ -392,6 +394,7 @@ def nothing_is_lost_repeated_or_reordered(run):
     for node in run.cluster.nodes:
         run.compare(node)
     run.accounts.await_projection(run.cluster.leader(60))
+    run.erasures.await_sweep(run.bucket)
     removed = Client(run.cluster.leader()).describe("latest").removed_records
     true(removed, "nothing was compacted")
     print(f"  {run.updates.acknowledged} updates, {removed} of them compacted; {len(run.transfers.bank.expected) // 2} transfers; "
