@@ -309,13 +309,13 @@ package enum Mutant: String, CaseIterable, Codable, Sendable {
   case deadJobEndsSchedule
   /// Breaks the schedules' invariant 4: a schedule that is set again forgets the time that is due.
   case setRestartsSchedule
-  /// Breaks rule 63: a sweep takes each sorted pack for clean.
+  /// Breaks rule 64: a sweep takes each sorted pack for clean.
   case sweepTrustsPacks
-  /// Breaks rule 63: a server counts as clean although it has segments from before the sweep.
+  /// Breaks rule 64: a server counts as clean although it has segments from before the sweep.
   case sweepIgnoresSegments
-  /// Breaks rule 63: a server that does not answer counts as clean.
+  /// Breaks rule 64: a server that does not answer counts as clean.
   case sweepIgnoresSilentServer
-  /// Breaks rule 63: the bucket counts as clean while earlier restore points remain.
+  /// Breaks rule 64: the bucket counts as clean while earlier restore points remain.
   case sweepIgnoresRestorePoints
   /// Breaks the bucket's invariant 3: a manifest lists objects that the leader has not read back.
   case uploadsWithoutReadBack

@@ -1,6 +1,6 @@
 package import ClusterProtocol
 
-/// An erasure removes records from every read at once, and their bytes from every file by a deadline (rule 63).
+/// An erasure removes records from every read at once, and their bytes from every file by a deadline (rule 64).
 ///
 /// 1. The leader searches the logs, and appends entries that add the records to the deletion vectors. The erasure is then *open*.
 /// 2. When the first open erasure is due, an entry begins a *sweep* for all that are ready. It also removes their tombstones.

@@ -11,6 +11,7 @@ from harness.bucket.evictedclusters import OLD, check_command, evict, running, s
 from harness.bucket.restorepoints import offline, points, restore
 from harness.bucket.uploading import await_rounds, await_state, await_tidy, hand_over, status
 from harness.checks import equal, true, within
+from harness.clients.erasing import await_pending, erase
 from harness.clients.logclient import Client
 from harness.security import changelines
 from harness.storage.packfiles import alarms
@@ -51,6 +52,8 @@ def servers_that_come_back_empty_lose_nothing_by_a_take_over(store):
                "only the kept point and the newest are left")
         equal([each["name"] for each in json.loads(empty.client("bucket", "status", "-o", "json"))["kept"]], [last])
         restore(bucket, "--dry-run", says=f"--point {last}")
+        client = Client(empty.leader())
+        await_pending(client, erase(client, deleted=True, now=True).erasure, "", f"bucket discard {last}")
     with running(bucket, restores=["--point", last], local_bytes="0") as restored:
         true(Client(restored.leader()).read("orders") == OLD, "the kept point has all records")
         restored.client("bucket", "take-over", "--yes")

@@ -6,7 +6,7 @@ import Mutants
 import Raft
 import Synchronization
 
-/// Knows which of a server's files are clean of dead records, for the sweeps of `Erasures` (rule 63).
+/// Knows which of a server's files are clean of dead records, for the sweeps of `Erasures` (rule 64).
 ///
 /// A file is clean *as of* an entry if it has no byte of a record that was dead by then. Each file is clean as of the entry before
 /// its first. Beyond that, only a look at a pack's headers counts, not how the pack was made: it may have come from another

@@ -9,7 +9,7 @@ import Raft
 import Replication
 import SimulatedDisk
 
-/// Checks that no server, and no leader, claims too early that a sweep is done (rule 63). It decodes the records in the files,
+/// Checks that no server, and no leader, claims too early that a sweep is done (rule 64). It decodes the records in the files,
 /// and asks `KeyedModel` which were dead. Compaction, aborts, truncations and deletions supply those.
 final class SweepChecker {
   var random: SeededRandom
