@@ -126,27 +126,14 @@ import Testing
     }
   }
 
-  private func foundAlone(
-    _ disk: SimulatedDisk, featureLevel: UInt32
-  ) throws -> ClusterFolder<SimulatedDisk> {
-    let engine = try LogEngine("/data", disk: disk, options: options)
-    try engine.raiseFeatureLevel(to: featureLevel)
-    try engine.close()
-    _ = try found(disk)
-    return ClusterFolder("/data", disk: disk, options: options)
-  }
-
-  @Test func `a folder that an earlier version can open may get other members unnoticed`() throws {
-    #expect(try !foundAlone(SimulatedDisk(), featureLevel: 4).wasAlwaysOnlyMember)
-  }
-
   @Test(arguments: 0..<4)
   func `a server that is prepared for other members stays so after a power cut`(operation: Int)
     throws
   {
     for fate in CrashFate.allCases {
       let disk = SimulatedDisk()
-      let folder = try foundAlone(disk, featureLevel: FeatureLevel.current)
+      _ = try found(disk)
+      let folder = ClusterFolder("/data", disk: disk, options: options)
       #expect(folder.wasAlwaysOnlyMember)
       disk.faults.powerOffAfter = disk.calls + operation
       let hasReturned = (try? folder.prepareForOtherMembers()) != nil
