@@ -40,7 +40,8 @@ struct ModelDisk {
   /// Adds a file of the next ten entries.
   mutating func add(_ kind: LogFile.Kind, livePercent: UInt64, bytes: UInt64 = segment) {
     let first = (files.last?.last ?? 0) + 1
-    let file = LogFile(kind, first...first + 9, bytes: bytes)
+    var file = LogFile(kind, first...first + 9, bytes: bytes)
+    file.sweptIndex = 0
     files.append(file)
     live.append(file.packBytes * livePercent * (kind == .sortedPack ? 100 : packedPercent) / 10_000)
     liveBytes += live[live.count - 1]
@@ -82,7 +83,9 @@ struct ModelDisk {
       files[place].live = .counted(live[place])
       return .counted(file, live[place])
     case .copy(let file, let size): return try replace(at: place(of: file), count: 1, size)
-    case .sweep: throw Breach(what: "a file is swept without an erasure")
+    case .sweep(let file):
+      try require(terms.sweep > 0, "only an erasure sweeps")
+      return try replace(at: place(of: file), count: 1, .noLarger)
     case .merge(let left, let right):
       try require(right.isPack && right.first == left.last + 1, "only neighboring packs are merged")
       return try replace(at: place(of: left), count: 2, .noLarger)
@@ -145,7 +148,7 @@ struct ModelDisk {
   private mutating func change(at place: Int, to kind: LogFile.Kind, bytes: UInt64) {
     let old = files[place]
     files[place] = LogFile(kind, old.indexes, bytes: bytes)
-    files[place].live = old.live
+    (files[place].live, files[place].sweptIndex) = (old.live, old.sweptIndex)
   }
 
   private func place(of file: LogFile, moves: Bool = true) throws -> Int {

@@ -3,7 +3,7 @@ import DiskPlanner
 /// A step or a wait without its files and numbers.
 enum PlanKind: CaseIterable {
   case count, shrinkPack, shrinkSegment, compressPack, compressSegment, copyUnlimited, link, merge
-  case roll, remove, cut, settle
+  case sweep, roll, remove, cut, settle
   case nothing, space, follower, fetch, entries, upgrade, upload, retry, nextRun
 
   init(_ plan: DiskPlan) {
@@ -13,6 +13,7 @@ enum PlanKind: CaseIterable {
       case .step(.copy(let file, .smaller), _): file.isPack ? .shrinkPack : .shrinkSegment
       case .step(.copy(let file, .noLarger), _): file.isPack ? .compressPack : .compressSegment
       case .step(.copy(_, .unlimited), _): .copyUnlimited
+      case .step(.sweep, _): .sweep
       case .step(.link, _): .link
       case .step(.merge, _): .merge
       case .step(.roll, _): .roll
@@ -39,10 +40,11 @@ extension DiskPlan {
     return switch reason {
     case .leftover, .goal: 1
     case .eviction: 2
-    case .smallPacks: 4
-    case .deadSegment, .deadPack: pressure >= .high ? 2 : 5
-    case .checkpoints: pressure >= .high ? 2 : 6
-    case .compression: if case .copy(let file, _) = step, file.isPack { 3 } else { 7 }
+    case .erasure: 3
+    case .smallPacks: 5
+    case .deadSegment, .deadPack: pressure >= .high ? 2 : 6
+    case .checkpoints: pressure >= .high ? 2 : 7
+    case .compression: if case .copy(let file, _) = step, file.isPack { 4 } else { 8 }
     }
   }
 }

@@ -28,7 +28,7 @@ struct Situation: CustomStringConvertible {
     } isFinished: { disk, _ in
       !disk.hasFile { $1 < $0.packBytes }
     },
-    Situation("small reserve", maxFiles: 5, rules: [2, 4], plans: [.space, .merge]) {
+    Situation("small reserve", maxFiles: 5, rules: [2, 5], plans: [.space, .merge]) {
       ($0.terms.pressure, $0.unused, $0.reserve) = (.full, 0, 1_000)
     } isFinished: { disk, plans in
       let room = plans.last.map(PlanKind.init) == .space ? disk.unused + disk.reserve : .max
@@ -44,7 +44,7 @@ struct Situation: CustomStringConvertible {
     } isFinished: { disk, _ in
       !disk.hasFile { $1 < $0.packBytes && ($0.isPack || disk.unused >= disk.checkpoint) }
     },
-    Situation("low", maxFiles: 5, rules: [3, 5, 7], plans: [.count, .nextRun, .compressPack]) {
+    Situation("low", maxFiles: 5, rules: [4, 6, 8], plans: [.count, .nextRun, .compressPack]) {
       ($0.terms.pressure, $0.unused, $0.packedPercent) = (.low, ModelDisk.segment, 52)
     } isFinished: { disk, _ in
       !disk.hasHalfDeadFile
@@ -64,10 +64,10 @@ struct Situation: CustomStringConvertible {
     } isFinished: { disk, _ in
       disk.files.first { !$0.isPack }?.kind != .openSegment
     },
-    Situation("evictable, low", rules: [5], plans: [.nothing]) {
+    Situation("evictable, low", rules: [6], plans: [.nothing]) {
       ($0.terms.pressure, $0.terms.lastEvictable) = (.low, 100)
     } isFinished: { disk, plans in
-      !disk.hasHalfDeadFile && !plans.contains { $0.rule(at: .low) == 7 }
+      !disk.hasHalfDeadFile && !plans.contains { $0.rule(at: .low) == 8 }
     },
   ]
 
@@ -116,17 +116,22 @@ struct Situation: CustomStringConvertible {
   ]
 
   private static let upkeep: [Situation] = [
-    Situation("cold", maxFiles: 5, rules: [4, 5, 7], plans: [.roll, .compressSegment]) {
+    Situation("cold", maxFiles: 5, rules: [5, 6, 8], plans: [.roll, .compressSegment]) {
       ($0.isCold, $0.packedPercent) = (true, 105)
     } isFinished: { disk, _ in
       !disk.hasFile { !$0.isPack || 2 * $1 < $0.packBytes }
     },
-    Situation("sweep", rules: [5], plans: [.compressSegment]) {
+    Situation("sweep", rules: [6], plans: [.compressSegment]) {
       $0.isSweeping = true
     } isFinished: { disk, _ in
       !disk.hasHalfDeadFile && CleaningPlanner(disk.layout).isSwept
     },
-    Situation("stand-in", rules: [6], plans: [.roll, .compressSegment]) {
+    Situation("erasure", maxFiles: 4, rules: [3], plans: [.sweep, .roll]) {
+      $0.terms.sweep = 100
+    } isFinished: { disk, _ in
+      !disk.hasFile { !$0.isPack || $1 < $0.packBytes }
+    },
+    Situation("stand-in", rules: [7], plans: [.roll, .compressSegment]) {
       ($0.hasStandIn, $0.checkpoints.current) = (true, 100_000)
     } isFinished: { disk, _ in
       !disk.hasStandIn
@@ -134,7 +139,7 @@ struct Situation: CustomStringConvertible {
     Situation("stand-in without space", rules: [], plans: [.nothing]) {
       ($0.hasStandIn, $0.checkpoints.current) = (true, 100 * ModelDisk.segment)
     } isFinished: { _, plans in
-      !plans.contains { $0.rule(at: .none) == 6 }
+      !plans.contains { $0.rule(at: .none) == 7 }
     },
   ]
 }
