@@ -132,6 +132,7 @@ import Testing
   {
     for fate in CrashFate.allCases {
       let disk = SimulatedDisk()
+      try LogEngine("/data", disk: disk, options: options).close()
       _ = try found(disk)
       let folder = ClusterFolder("/data", disk: disk, options: options)
       #expect(folder.wasAlwaysOnlyMember)
