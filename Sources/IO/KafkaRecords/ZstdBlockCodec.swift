@@ -4,8 +4,8 @@ import Synchronization
 
 /// Compresses each block of a pack as one Zstandard frame, or as several after a table.
 ///
-/// The table is a skippable frame (RFC 8878 section 3.1.2), so any decoder takes the whole block. Its numbers have four bytes:
-/// the uncompressed size of a frame, where each frame begins, and where the last one ends.
+/// The table is a skippable frame (RFC 8878 section 3.1.2), so any decoder takes the whole block. It has three numbers of four
+/// bytes for each frame: the low bits of its first offset (0 for the first frame), its uncompressed size, and where it ends.
 package final class ZstdBlockCodec: BlockCodec {
   /// The library's working memory, which is costly to set up for each block.
   private final class Context: @unchecked Sendable {
@@ -29,7 +29,7 @@ package final class ZstdBlockCodec: BlockCodec {
   }
 
   private static let level: Int32 = 1
-  private static let tableMagic: Int = 0x184D_2A50
+  private static let tableMagic: Int = 0x184D_2A51
   private static let maxIdleContexts: Int = 8
 
   private let idle: Mutex<[Context]> = Mutex([])
@@ -37,34 +37,40 @@ package final class ZstdBlockCodec: BlockCodec {
   package init() {}
 
   package func compress(
-    _ bytes: UnsafeRawBufferPointer, into target: UnsafeMutableRawBufferPointer, frameBytes: Int
+    _ bytes: UnsafeRawBufferPointer, into target: UnsafeMutableRawBufferPointer, cuts: [FrameStart]
   ) -> Int? {
-    guard bytes.count > frameBytes else { return compress(bytes[...], into: target[...]) }
-    let starts: [Int] = Array(stride(from: 0, to: bytes.count, by: frameBytes))
-    var end: Int = 4 * (4 + starts.count)
-    var table: [Int] = [Self.tableMagic, end - 8, frameBytes, end]
-    for start in starts {
+    guard !cuts.isEmpty else { return compress(bytes[...], into: target[...]) }
+    var end: Int = 8 + 12 * (1 + cuts.count)
+    var table: [Int] = [Self.tableMagic, end - 8]
+    let starts: [FrameStart] = [(0, 0)] + cuts
+    for (start, next) in zip(starts, cuts.map { $0.position } + [bytes.count]) {
       guard end < target.count,
-        let count = compress(bytes[start...].prefix(frameBytes), into: target[end...])
+        let count = compress(bytes[start.position..<next], into: target[end...])
       else { return nil }
       end += count
-      table.append(end)
+      table += [Int(truncatingIfNeeded: start.offset), next - start.position, end]
     }
-    table.map { UInt32($0).littleEndian }.withUnsafeBytes { target.copyMemory(from: $0) }
+    table.map { UInt32(truncatingIfNeeded: $0).littleEndian }.withUnsafeBytes {
+      target.copyMemory(from: $0)
+    }
     return end
   }
 
-  package func frames(with wanted: Range<Int>, after start: UnsafeRawBufferPointer) -> BlockFrames?
-  {
-    func number(_ place: Int) -> Int? {
-      guard place < start.count / 4 else { return nil }
-      return Int(
-        UInt32(littleEndian: start.loadUnaligned(fromByteOffset: 4 * place, as: UInt32.self)))
+  package func frame(with offset: UInt64, after start: UnsafeRawBufferPointer) -> BlockFrame? {
+    func number(at byte: Int) -> Int {
+      Int(UInt32(littleEndian: start.loadUnaligned(fromByteOffset: byte, as: UInt32.self)))
     }
-    guard number(0) == Self.tableMagic, let size = number(2), size > 0 else { return nil }
-    let (first, end): (Int, Int) = (wanted.lowerBound / size, (wanted.upperBound + size - 1) / size)
-    guard let low = number(3 + first), let high = number(3 + end), low < high else { return nil }
-    return (low..<high, first * size..<end * size)
+    guard start.count >= 20, number(at: 0) == Self.tableMagic, case let end = 8 + number(at: 4),
+      end <= start.count
+    else { return nil }
+    var (row, begin): (Int, Int) = (8, end)
+    // The offsets of a block are near each other, so their low bits tell which one is later.
+    while row + 24 <= end,
+      Int32(truncatingIfNeeded: offset &- UInt64(number(at: row + 12))) >= 0
+    {
+      (row, begin) = (row + 12, number(at: row + 8))
+    }
+    return begin < number(at: row + 8) ? (begin..<number(at: row + 8), number(at: row + 4)) : nil
   }
 
   package func decompress(

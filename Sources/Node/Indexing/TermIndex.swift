@@ -172,6 +172,11 @@ final class TermIndex<D: Disk>: Sendable {
 struct StepSize {
   let records: Int
   let bytes: Int
+  /// Of the frames that it decompresses for single records.
+  let decodedBytes: Int
 
-  init(_ reach: Reach) { (records, bytes) = reach == .memory ? (256, 256 << 10) : (4_096, 1 << 20) }
+  init(_ reach: Reach) {
+    (records, bytes, decodedBytes) =
+      reach == .memory ? (256, 256 << 10, 256 << 10) : (4_096, 1 << 20, 16 << 20)
+  }
 }

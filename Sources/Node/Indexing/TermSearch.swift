@@ -124,8 +124,11 @@ package struct TermSearch: Sendable {
     _ found: RowCollector, in log: AppliedLog, _ reader: LogReader<D>, reach: Reach
   ) throws(CommitLogError) {
     var (cursor, bytes): (LogCursor, Int) = (LogCursor(nextOffset: 0), 0)
+    let (most, decodedBefore): (StepSize, Int) = (StepSize(reach), reader.decodedBytes)
     for row in found.rows {
-      guard bytes < StepSize(reach).bytes else { return }
+      guard bytes < most.bytes, reader.decodedBytes - decodedBefore < most.decodedBytes else {
+        return
+      }
       let outcome: ReadOutcome = try reader.read(
         row.offset, at: row.address, of: log.parts, &cursor, reach: reach
       ) { record in

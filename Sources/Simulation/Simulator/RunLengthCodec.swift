@@ -3,7 +3,7 @@ import CommitLog
 /// Compresses the packs of simulated servers. Two equal bytes are followed by the number of further ones.
 struct RunLengthCodec: BlockCodec {
   func compress(
-    _ bytes: UnsafeRawBufferPointer, into target: UnsafeMutableRawBufferPointer, frameBytes: Int
+    _ bytes: UnsafeRawBufferPointer, into target: UnsafeMutableRawBufferPointer, cuts: [FrameStart]
   ) -> Int? {
     var (read, written): (Int, Int) = (0, 0)
     while read < bytes.count {
@@ -34,5 +34,5 @@ struct RunLengthCodec: BlockCodec {
     return written == target.count
   }
 
-  func frames(with wanted: Range<Int>, after start: UnsafeRawBufferPointer) -> BlockFrames? { nil }
+  func frame(with offset: UInt64, after start: UnsafeRawBufferPointer) -> BlockFrame? { nil }
 }

@@ -253,20 +253,23 @@ def is_packed(node, value):
 
 @check
 def a_history_takes_little_of_a_large_write_from_a_pack(cluster):
-    # Unlike in the cluster's small segments, a log has more blocks in a section than lie between two marks of its directory.
+    # The blocks of the cluster's small segments have hardly more than one frame.
     node = cluster.workspace.server("--storage-segment-bytes", "16MiB", "--storage-pack-after", "1s", data="packed").start()
     client = Client(node)
-    sizes = [1, 900, *[35] * 40, 900, 1]
+    sizes = [1, 1, 35, 900, *[35] * 40, 900, 1]
+    client.create("other")
     for log, value in ("text", lambda offset: noise(500, offset).hex().encode()), ("noise", lambda offset: noise(1000, offset)):
         client.create(log, index=pb.TOGGLE_ON)
         values = [value(offset) for offset in range(sum(sizes))]
+        # The first block begins with the records of another log, which have the same offsets and keys.
+        write(client, "other", event(b"k0", b"all"), event(b"k1", b"all"))
         for first, end in itertools.pairwise(itertools.accumulate(sizes, initial=0)):
             write(client, log, *[event(b"k%d" % (offset % 800), b"all", value=values[offset]) for offset in range(first, end)])
         equal(offsets(client, log, keys=[b"k0"], backward=True, limit=1), [3200], "the index has reached the end")
         within(60, lambda last=values[-1]: is_packed(node, last), "all is packed")
-        size, found = read_calls(node, lambda log=log: records(client.stream(log=log, **HISTORY, keys=[b"k700"])))
-        true([record.value for record in found] == values[700::800], f"the values of one key in {log}")
-        true(size < 150_000, f"four records of {log} take {size} bytes")
+        size, found = read_calls(node, lambda log=log: records(client.stream(log=log, **HISTORY, keys=[b"k1"])))
+        true([record.value for record in found] == values[1::800], f"the values of one key in {log}")
+        true(size < 50_000, f"five records of {log} take {size} bytes")
         for step in 1, -1:
             found = records(client.stream(log=log, **HISTORY, tags=[b"all"], backward=step < 0))
             true([record.value for record in found] == values[::step], f"all values of {log}")

@@ -1,17 +1,19 @@
-/// Consecutive frames of a block: where they are in its compressed and in its uncompressed bytes.
-package typealias BlockFrames = (stored: Range<Int>, raw: Range<Int>)
+/// Where a *frame* of a block begins: its place in the uncompressed bytes, and the offset of its first record.
+package typealias FrameStart = (position: Int, offset: UInt64)
+/// Where a frame is in the compressed bytes of its block, and its uncompressed size.
+package typealias BlockFrame = (stored: Range<Int>, rawBytes: Int)
 
 /// Compresses the blocks of packs. The server provides it, so that this library links no codec. Any thread may use it.
 package protocol BlockCodec: Sendable {
   /// Returns the size of the result; nil if it does not fit. The same input gives the same result.
-  /// - Parameter frameBytes: if there are more bytes, a codec may compress so many at a time, as a *frame*.
+  /// - Parameter cuts: where the frames after the first one begin. A codec may compress each frame by itself.
   func compress(
-    _ bytes: UnsafeRawBufferPointer, into target: UnsafeMutableRawBufferPointer, frameBytes: Int
+    _ bytes: UnsafeRawBufferPointer, into target: UnsafeMutableRawBufferPointer, cuts: [FrameStart]
   ) -> Int?
-  /// Takes a whole block, or some of its frames. Returns false unless the result fills `target` exactly.
+  /// Takes a whole block, or one of its frames. Returns false unless the result fills `target` exactly.
   func decompress(_ bytes: UnsafeRawBufferPointer, into target: UnsafeMutableRawBufferPointer)
     -> Bool
-  /// The frames that have these uncompressed bytes; nil unless the block has several. The last one may be shorter than this says.
+  /// The only frame that can have the record with this offset; nil unless the block has several.
   /// - Parameter start: the first bytes of the block, which may be damaged.
-  func frames(with wanted: Range<Int>, after start: UnsafeRawBufferPointer) -> BlockFrames?
+  func frame(with offset: UInt64, after start: UnsafeRawBufferPointer) -> BlockFrame?
 }

@@ -1,7 +1,7 @@
 /// Where a record of a named log was found. With it, the record takes one read instead of a search and a whole part.
 ///
-/// A committed frame never changes, and a pack keeps the records of a part together. So an address stays true until a pack
-/// drops some of them. After that, and in the bucket, only `entry` helps.
+/// A committed frame never changes, and a pack keeps the records of a part together. So `inPart` stays true until a pack
+/// drops some of them. The frames of an indexed log's blocks do not need it. In the bucket, only `entry` helps.
 package struct RecordAddress: Sendable, Equatable {
   package var entry: UInt64
   /// In the store of the entry's segment.
@@ -17,6 +17,9 @@ package struct RecordAddress: Sendable, Equatable {
 }
 
 extension LogReader {
+  /// How much the reads by address have decompressed so far.
+  package var decodedBytes: Int { parts.packed.decodedBytes }
+
   /// Like `read` for a named log, but passes each record of the run with its address.
   @_specialize(where D == LinuxDisk)
   package func readAddressed(
@@ -80,9 +83,9 @@ extension LogReader {
     let length: Int = Int(address.length)
     guard (1...PartLoader<D>.largeBytes).contains(length), !view.isClosed else { return nil }
     guard address.entry >= view.firstIndex else {
-      guard reach != .memory, let pack = try view.pack(ofIndex: address.entry), !pack.isRemote
-      else { return nil }
-      return try parts.packed.load(offset, at: address, of: log, in: pack, parts.loader)
+      guard let pack = try view.pack(ofIndex: address.entry), !pack.isRemote else { return nil }
+      return try parts.packed.load(
+        offset, at: address, of: log, in: pack, parts.loader, reach: reach)
     }
     let segment: Segment<D.File> = view.segments[view.segment(ofIndex: address.entry)]
     let target: UnsafeMutableRawBufferPointer = parts.single.scratch(length)

@@ -45,7 +45,7 @@ package final class RecordCache: Sendable {
       /// Of a log.
       case gathered
       /// Of a pack and a place in it.
-      case directory, marks, headers, content, links, merged
+      case directory, places, headers, content, links, merged
     }
 
     let kind: Kind
@@ -136,7 +136,7 @@ package final class RecordCache: Sendable {
       }
       let entry: Entry = Entry(
         value: value, bytes: value.memoryBytes + 256,
-        isCostly: key.kind == .links || key.kind == .marks)
+        isCostly: key.kind == .links || key.kind == .places)
       state.grow(by: entry.bytes - reserved)
       state.entries[key] = entry
       state.order.append(key)

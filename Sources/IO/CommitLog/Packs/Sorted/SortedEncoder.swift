@@ -5,9 +5,8 @@ struct SortedEncoder: PackEncoder {
   private static let manyPieces: Int = 32 << 10
   private static let maxBlockPieces: Int = 512
   private static let sharedBlockBytes: Int = 6 << 10
-  /// For each of its records, a history parses the headers of a block, and decompresses a frame.
-  private static let indexedFrameBytes: Int = 8 << 10
-  private static let indexedBlockBytes: Int = 16 << 10
+  /// A history decompresses a frame for each of its records. With half as much, JSON would take a fifth more space.
+  private static let indexedFrameBytes: Int = 4 << 10
 
   private let codec: (any BlockCodec)?
   private let sectionBytes: Int
@@ -63,21 +62,13 @@ struct SortedEncoder: PackEncoder {
         logs: logs, pages: pages)
     }
     var (pages, blocks, start, size): ([PackSection.Page], [PackBlock], Int, Int) = ([], [], 0, 0)
-    var most: (log: UInt64, bytes: Int) = (0, blockBytes)
     for end in 1...order.count {
       let (isLast, log): (Bool, UInt64) = (end == order.count, order[end - 1].log)
       let endsLog: Bool = isLast || order[end].log != log
       size += pieces[order[end - 1].number].piece.part.contentBytes
-      if size >= Self.indexedBlockBytes, most.log != log {
-        most = (
-          log, self.logs?.records(log)?.isIndexed == true ? Self.indexedBlockBytes : blockBytes
-        )
-      }
       // Readers of other logs should not have to decompress much. So shared blocks are small, and a large piece gets its own.
       guard
-        isLast
-          || size
-            >= (endsLog ? min(blockBytes, Self.sharedBlockBytes) : min(blockBytes, most.bytes))
+        isLast || size >= (endsLog ? min(blockBytes, Self.sharedBlockBytes) : blockBytes)
           || end - start == Self.maxBlockPieces
           || pieces[order[end].number].piece.part.contentBytes >= 128 << 10
       else { continue }
@@ -117,19 +108,48 @@ struct SortedEncoder: PackEncoder {
         isPrecompressed = false
       }
     }
-    let isIndexed: Bool = logs?.records(last.part.log)?.isIndexed == true
-    let frames: Int = isIndexed ? max(1, size / Self.indexedFrameBytes) : 1
-    let frameBytes: Int = (size + frames - 1) / frames
+    let cuts: [FrameStart] = self.cuts(in: numbers, of: last.part.log, size: size)
     return PackBlock(
       last: last, logs: pieces[numbers[0]].piece.part.log...last.part.log, entries: low...high,
       maxTimestamp: highest,
       headers: try write(headers, output),
-      content: try write(isPrecompressed ? raw : compressed(raw, frameBytes) ?? raw, output),
+      content: try write(isPrecompressed ? raw : compressed(raw, cuts) ?? raw, output),
       rawBytes: size)
   }
 
+  /// Divides a block into frames if its last log is indexed. Each of those after the first begins with a record of that log.
+  private func cuts(in numbers: [Int], of log: UInt64, size: Int) -> [FrameStart] {
+    guard logs?.records(log)?.isIndexed == true else { return [] }
+    var (cuts, position, due): ([FrameStart], Int, Int) = ([], 0, Self.indexedFrameBytes)
+    contents.withUnsafeBytes { all in
+      for number in numbers {
+        let (part, start): (PartHeader, Int) = (pieces[number].piece.part, pieces[number].start)
+        guard part.log == log, part.batch == nil else {
+          // A reader cannot pass these bytes.
+          (position, due) = (position + part.contentBytes, 1)
+          continue
+        }
+        let records: UnsafeRawBufferPointer = .init(
+          rebasing: all[start..<start + part.contentBytes])
+        var byte: Int = 0
+        while let end = RecordFormat.end(ofRecordAt: byte, in: records) {
+          if case let here = position + byte, here >= due,
+            size - here >= Self.indexedFrameBytes / 2,
+            let offset = RecordFormat.offset(ofRecordAt: byte, in: records)
+          {
+            cuts.append((here, offset))
+            due = here + Self.indexedFrameBytes
+          }
+          byte = end
+        }
+        position += part.contentBytes
+      }
+    }
+    return cuts
+  }
+
   /// Nil unless that saves a sixteenth.
-  private func compressed(_ raw: [UInt8], _ frameBytes: Int) -> [UInt8]? {
+  private func compressed(_ raw: [UInt8], _ cuts: [FrameStart]) -> [UInt8]? {
     guard let codec, raw.count >= 64 else { return nil }
     let most: Int = raw.count - raw.count / 16
     let result: [UInt8] = Array(unsafeUninitializedCapacity: most) { target, count in
@@ -137,7 +157,7 @@ struct SortedEncoder: PackEncoder {
         raw.withUnsafeBytes {
           codec.compress(
             $0, into: UnsafeMutableRawBufferPointer(start: target.baseAddress, count: most),
-            frameBytes: frameBytes)
+            cuts: cuts)
         } ?? 0
     }
     return result.isEmpty ? nil : result
