@@ -34,6 +34,8 @@ if [ "${2:-}" != long ]; then
   simulate --seconds 15 --seed 1900000000 --seeds 4 --profile sick
   # From this seed on, the servers' retentions differ, and a group holds only tombstones.
   for profile in clocks compaction; do simulate --seconds 15 --seed 2300000001 --seeds 1 --profile $profile; done
+  # From this seed on, erasures sweep the files and the bucket.
+  for profile in compaction bucket; do simulate --seconds 10 --seed 2600000000 --seeds 1 --profile $profile; done
   exit
 fi
 
@@ -55,6 +57,7 @@ simulate --seconds 20 --seeds 100 --profile bucket
 simulate --seconds 20 --seeds 200 --profile prefix
 simulate --seconds 20 --seeds 100 --profile slow
 simulate --seconds 20 --seed 1900000000 --seeds 100 --profile sick
+for profile in compaction transactions bucket; do simulate --seconds 20 --seed 2600000000 --seeds 30 --profile $profile; done
 
 # Seeds that once found a bug. Those of shorter runs are in SimulationTests.
 each_seed <<<'411165 415994 500063 600058 606374 700983 701356 800046 800092 816318 1100197 1100653 1300660 2000949 2201295
@@ -86,3 +89,4 @@ each_seed --seconds 20 <<<'1902000492' # a reader starts at an open transaction 
 each_seed <<<'2270105907' # commits wait for a follower that has no space for the last pack before its snapshot
 each_seed <<<'2400000187' # a recovery finds a compacted record at the end of the last part before a gap
 each_seed <<<'2400000148' # a commit comes after its transaction has timed out, on a full disk
+each_seed --profile space <<<'2700000123' # a follower takes a larger snapshot for as small as its old state

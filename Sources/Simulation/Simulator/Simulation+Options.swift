@@ -48,7 +48,6 @@ extension Simulation {
     package var partitionTrims: Int = 0
     /// Number of records that compaction has removed.
     package var removedRecords: Int = 0
-
     /// Number of committed transactions.
     package var transactions: Int = 0
     /// Number of handled jobs.
@@ -67,7 +66,7 @@ extension Simulation {
     package var earlyAnswers: Int = 0
     /// Number of completed `Trial`s.
     package var trials: Int = 0
-    /// How often each outcome or fault has occurred, in the profiles `guards` and `holds`.
+    /// How often each outcome or fault has occurred, in the profiles `guards` and `holds`, and in runs with sweeps.
     package var counts: [String: Int] = [:]
     package var backups = 0
     /// Number of times that damaged entries were replaced by copies from other nodes.

@@ -192,6 +192,7 @@ package struct Simulation {
     waitForTransactions()
     waitForCompaction()
     waitForSpace()
+    waitForSweeps()
     waitForSlowReplication()
     waitForOwnWrite()
   }

@@ -114,6 +114,23 @@ extension Simulation {
     send(requests.map { .command(.coordinated($0)) }, to: node, leader)
   }
 
+  /// Extends a run until all erasures are finished. A sweep may wait for space, so an operator makes some.
+  mutating func waitForSweeps() {
+    guard sweeps != nil else { return }
+    let end: UInt64 = now + 20 * Plan.second
+    while oracle.breach == nil, let leader, let erasures = nodes[leader].replica?.applied.erasures,
+      let erasure = erasures.open.first, !nodes.contains(where: \.isUnrepairable)
+    {
+      guard now < end else {
+        let holders: [SweepSurvey.Holder] = survey(by: leader, of: Array(nodes.indices))
+          .holders(of: erasure, among: erasures)
+        return oracle.fail("sweep: no progress without faults: \(holders)")
+      }
+      if hasFiniteDisks { makeSpace(percent: 100, keepsOne: false) }
+      run(until: now + Plan.second / 4)
+    }
+  }
+
   private func survey(by leader: Int, of running: [Int]) -> SweepSurvey {
     let servers: [(member: Member, report: ServerReport?)] =
       (nodes[leader].replica?.latest.members ?? []).map { member in
@@ -121,7 +138,7 @@ extension Simulation {
           let replica = nodes[node].replica
         else { return (member, nil) }
         var report: ServerReport = ServerReport()
-        report.sweptIndex = replica.disk.maintenance.sweeper.progress.index
+        (report.sweptIndex, report.unswept) = replica.disk.maintenance.sweeper.progress
         return (member, report)
       }
     return SweepSurvey(
