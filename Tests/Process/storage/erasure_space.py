@@ -7,10 +7,11 @@
 
 import sys
 
-from harness import checks
-from harness.checks import equal
-from harness.clients.erasing import await_finish, await_pending, erase, event, expect_on, secret, stored, write
+from harness import checks, maintenance
+from harness.checks import equal, within
+from harness.clients.erasing import await_finish, await_pending, erase, event, expect_on, pending, secret, stored, write
 from harness.storage import ext4
+from harness.storage.packfiles import status_of
 from harness.storage.smalldisks import MIB, small_disks
 
 check = checks.Checks()
@@ -41,21 +42,49 @@ def full_disks_accept_an_erasure_and_sweep_with_their_reserve():
         equal(stored(client, "people"), kept)
 
 
+def restart_without_space(disks):
+    """The last server loses its reserve, and has too little space for a copy of its segment."""
+    node = disks.nodes[-1]
+    equal(node.terminate(), 0, "exit code")
+    for path in node.data.glob("logs/*/reserve*"):
+        path.unlink()
+    disks.ballast[-1].fill(leaving=MIB // 2)
+    node.start()
+
+
+def finish_with_space(disks):
+    disks.ballast[-1].free()
+    await_finish(disks.client)
+    expect_on(disks.nodes, WORDS, present=False)
+
+
 @check
-def a_sweep_says_that_it_lacks_space():
+def a_sweep_says_how_much_space_it_lacks():
     with small_disks("tmpfs", MIB, (16, 16, 16)) as disks:
         start_with_records(disks)
-        client, node, ballast = disks.client, disks.nodes[2], disks.ballast[2]
-        disks.await_cleaning(node)
-        equal(node.terminate(), 0, "exit code")
-        for path in node.data.glob("logs/*/reserve*"):
-            path.unlink()
-        ballast.fill(leaving=MIB // 2)
-        node.start()
-        await_pending(client, erase(client, "people", keys=WORDS[:1], now=True).erasure, node.id, "lacks disk space")
-        ballast.free()
-        await_finish(client)
-        expect_on(disks.nodes, WORDS, present=False)
+        client, leader, node = disks.client, disks.nodes[0], disks.nodes[-1]
+        with maintenance.paused([node]):
+            erasure = erase(client, "people", keys=WORDS[:1], now=True).erasure
+            await_pending(client, erasure, node.id, "has yet to begin")
+            index = status_of(leader).applied_index
+            within(60, lambda: status_of(node).applied_index >= index, "the server knows of the sweep")
+            restart_without_space(disks)
+        await_pending(client, erasure, node.id, "lacks disk space: free")
+        finish_with_space(disks)
+
+
+@check
+def a_server_without_space_for_the_entries_says_so():
+    with small_disks("tmpfs", MIB, (16, 16, 16)) as disks:
+        start_with_records(disks)
+        client, leader, node = disks.client, disks.nodes[0], disks.nodes[-1]
+        restart_without_space(disks)
+        answer = erase(client, "people", keys=WORDS[:1], now=True)
+        equal(list(answer.unconfirmed), [node.id])
+        causes = {leader.id: "1 file is left, and a follower has yet to get its entries",
+                  node.id: "has yet to begin, and lacks disk space"}
+        within(60, lambda: pending(client, answer.erasure) == causes, "both servers name their cause")
+        finish_with_space(disks)
 
 
 if __name__ == "__main__":

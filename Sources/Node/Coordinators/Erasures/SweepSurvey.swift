@@ -44,13 +44,20 @@ package struct SweepSurvey: Sendable {
     var found: [Holder] = []
     for (member, report) in servers where report?.sweptIndex ?? 0 < sweep.index {
       if report == nil, Mutant.sweepIgnoresSilentServer.isOn { continue }
-      let own: String? = report.map { $0.unswept.isEmpty ? "has yet to begin" : $0.unswept }
+      let own: String? = report.map(Self.obstacle(in:))
       found.append((member.name, own ?? "does not answer: start it, or remove it from the cluster"))
     }
     if let bucket, let detail = Self.obstacle(to: sweep, in: bucket) {
       found.append(("", bucket.failure.isEmpty ? detail : "\(detail); \(bucket.failure)"))
     }
     return found
+  }
+
+  private static func obstacle(in report: ServerReport) -> String {
+    guard report.unswept.isEmpty else { return report.unswept }
+    // A full disk can keep out the entry that begins the sweep.
+    let isFull: Bool = report.alarms.contains { $0.kind == AlarmKind.diskFull }
+    return isFull ? "has yet to begin, and lacks disk space" : "has yet to begin"
   }
 
   private static func obstacle(to sweep: SweepState, in bucket: BucketSweep) -> String? {

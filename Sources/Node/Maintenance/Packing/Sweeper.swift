@@ -98,7 +98,7 @@ package final class Sweeper<D: Disk>: @unchecked Sendable {
     let clean: UInt64 = packs.reduce(floor - 1) { min($0, sweptIndex(of: $1)) }
     var new: Progress = (run.sweeps.last { $0 <= clean } ?? 0, "")
     if clean < run.terms.sweep {
-      new.detail = obstacle(files.filter { $0.sweptIndex < run.terms.sweep }, packs, room, failure)
+      new.detail = obstacle(files, packs, run.terms, room, failure)
     }
     if new.index > 0, let stray = strayFile(syncs: new.index != progress.index) { new = (0, stray) }
     shared.withLock { [new] shared in
@@ -112,8 +112,10 @@ package final class Sweeper<D: Disk>: @unchecked Sendable {
   }
 
   private func obstacle(
-    _ left: [LogFile], _ packs: [PackSummary], _ room: DiskRoom, _ failure: CommitLogError?
+    _ files: [LogFile], _ packs: [PackSummary], _ terms: DiskTerms, _ room: DiskRoom,
+    _ failure: CommitLogError?
   ) -> String {
+    let left: [LogFile] = files.filter { $0.sweptIndex < terms.sweep }
     if let pack = packs.first(where: { failed.contains($0.id) }) {
       return
         "the pack of the entries \(pack.indexes) has a batch that cannot be decoded: truncate its log"
@@ -124,6 +126,9 @@ package final class Sweeper<D: Disk>: @unchecked Sendable {
     }
     if let failure { return "\(text), and the sweep has failed: \(failure)" }
     if packs.contains(where: { !$0.isSound }) { return "\(text), and a pack waits for its repair" }
+    if let first = left.first, first.kind == .segment, first.last >= terms.needed {
+      return "\(text), and a follower has yet to get its entries"
+    }
     let isFull: Bool = left.last?.kind == .openSegment && !room.fits(.optionalCheckpoint(1 << 20))
     return isFull ? "\(text), and the sweep lacks disk space for a new segment" : text
   }
