@@ -33,8 +33,10 @@ final class FileMerge<D: Disk> {
   }
 
   let files: [IndexFile<D>]
-  private let log: AppliedLog
-  private let dropsRows: Bool
+  /// The log's first offset.
+  private let start: UInt64
+  /// Nil if all rows stay.
+  private let removed: RemovalFilter?
   private let writer: IndexFileWriter<D>
   /// Those that have rows left, in the order of their offsets, and the hash of the next row of each.
   private var inputs: [Input]
@@ -46,8 +48,9 @@ final class FileMerge<D: Disk> {
   )
     throws(CommitLogError)
   {
-    (self.files, self.log) = (files, log)
-    dropsRows = summary.records < files.reduce(0) { $0 + $1.summary.records }
+    (self.files, start) = (files, log.offsets.lowerBound)
+    let dropsRows: Bool = summary.records < files.reduce(0) { $0 + $1.summary.records }
+    removed = dropsRows ? RemovalFilter(log.parts.removed, in: summary.offsets) : nil
     inputs = files.filter { $0.pageCount > 0 && log.remaining(of: $0.offsets) > 0 }.map(Input.init)
     hashes = inputs.map { $0.file.summary.firstKeys[0].hash }
     writer = try IndexFileWriter(summary, in: folder)
@@ -82,7 +85,7 @@ final class FileMerge<D: Disk> {
       guard row.hash == hashes[place], left > 0 else { return hashes[place] = row.hash }
       input.skip()
       left -= 1
-      if dropsRows, log.isGone(row.offset) { continue }
+      if let removed, row.offset < start || removed.contains(row.offset) { continue }
       do throws(CommitLogError) { try writer.add(row) } catch { throw .output(error) }
     }
   }
