@@ -13,13 +13,14 @@ extension Mutant {
   package var likelySeed: UInt64? {
     switch self {
     case .uploadsWithoutReadBack, .lostJobKeepsOutputs, .repeatTakesNewJobs, .historyKeepsLeases,
-      .jobsDueByLogTime, .idsWithoutWindow, .schedulesCatchUp:
+      .jobsDueByLogTime, .idsWithoutWindow, .schedulesCatchUp, .sweepIgnoresRestorePoints:
       2
     case .delaysBeginByClusterTime, .notesTakeAllRoom: 3
     case .historyKeepsTransactions, .snapshotWithoutLeases, .newLeaderSkipsJobs: 4
     case .transactionsJudgedByApplied: 5
     case .falseStampsStay, .endNeedsSpace, .lateSurveyCounted: 9
     case .falseScheduleTimesStay, .snapshotOverNewerLog: 10
+    case .admitsByOwnDisk: 11
     case .cursorsJudgedByApplied, .removesWhatOtherLogsNeed, .atomicAppendInPieces,
       .fetchedCountsAsCurrent, .snapshotBeforeFetch, .snapshotWithoutUsers, .usersJudgedByApplied:
       12
