@@ -339,7 +339,7 @@ def a_queue_as_a_log_leads_to_its_jobs(site, page):
     site.create("thumbnails", max_jobs=1)
     for view in "topic", "log":
         show(page, f"{view}=default")
-        equal(buttons(page), ["Change retention", "Write a record", "Erase"])
+        equal(buttons(page), ["Change retention", "Write a record"])
         show(page, f"{view}=thumbnails")
         until(page, "#actions", "^Add a job$")
         equal([part for part in ("#settings-facts", "#consumers", "#latest") if page.is_visible(part)], [], "parts it lacks")
