@@ -232,6 +232,9 @@ final class HTTPConnection: ChannelInboundHandler {
       )
     }
     phase = .receiving(head, request, memory: memory)
+    guard head.uri.utf8.count <= HTTPLimits.uriBytes else {
+      return refuse(414, "the request's URI exceeds \(HTTPLimits.uriBytes) bytes")
+    }
     // The head is kept as it came, and parsed.
     headBytes =
       4

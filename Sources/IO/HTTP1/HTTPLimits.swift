@@ -3,6 +3,9 @@ import NIOCore
 /// Limits on what a client may send, and how slowly.
 enum HTTPLimits {
   static let bodyBytes = 4 << 20
+  static let uriBytes: Int = 16 << 10
+  /// For one header. A guard has the keys of a URI in base64, and its client must be able to send it back.
+  static let headerBytes: Int = uriBytes / 2 * 3
   /// Maximum time from the connection to the first complete request head, the TLS handshake included.
   static let firstRequest = TimeAmount.seconds(10)
   /// Maximum time between two parts of a request's body.

@@ -117,7 +117,7 @@ package final class HTTPServer: Sendable {
     connection.input = input
     try pipeline.addHandler(input)
     var limits = NIOHTTPDecoderLimitConfiguration()
-    limits.maxHeaderFieldSize = 16 << 10
+    limits.maxHeaderFieldSize = HTTPLimits.headerBytes
     limits.maxHeaderListSize = 32 << 10
     limits.maxHeaderFieldCount = 100
     let decoder = HTTPRequestDecoder(leftOverBytesStrategy: .dropBytes, limitConfiguration: limits)

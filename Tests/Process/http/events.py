@@ -142,6 +142,16 @@ def a_write_passes_on_the_guard_of_a_history(cluster):
 
 
 @check
+def the_guard_of_the_longest_query_can_be_sent_back(cluster):
+    log = Log(cluster, "long")
+    key = "k" * (16_384 - len("/v1/stream/long?view=records&key="))
+    guard = log.guard(f"key={key}")
+    stored(log.post({"key": key}, guard=guard), 0)
+    refused(log.post({"key": key}, guard=guard), 409, "CONFLICT", offset="0", term="key")
+    equal(log.get(f"key={key}k").status, 414)
+
+
+@check
 def an_offset_guards_the_written_keys(cluster):
     log = Log(cluster, "since")
     stored(log.post({"key": "alice"}, {"key": "bob"}, query="unchangedSince=0"), 0)
