@@ -113,7 +113,8 @@ extension DistlogError {
       "send fewer or smaller records in a request"
     case .notReady where error.unreadableObject != nil:
       "try again when the servers can read the bucket; `distlog-client bucket verify` checks it"
-    case .logNotFound where error.metadata["queue"] != nil: ErrorReason.notAQueue.row.hint
+    // The message says which list to look at.
+    case .logNotFound where error.metadata["queue"] != nil: nil
     default: reason?.row.hint ?? hintsByCode[error.code]
     }
   }

@@ -103,6 +103,7 @@ def each_line_with_an_id_is_stored_once_however_it_is_batched(cluster):
         run(cluster, write, text=lines({"tags": tags, "value": "v"}), code=74, says="an array of texts")
     run(cluster, "log create unchecked")
     run(cluster, "produce --log unchecked --id a x", code=12, says="--index on")
+    run(cluster, "produce --log typo --id a x", code=1, says='no log or queue "typo"')
 
 
 @check

@@ -34,7 +34,11 @@ struct QueueHandle: Sendable {
   /// Looks the name up in this server's committed state.
   init(_ name: String, _ core: LogServiceCore, rights: CallRights?) throws(OperationError) {
     guard let log = core.runner.logs.named[name], log.isQueue else {
-      throw core.mayBeNew(name) ? OperationError(.log(.queue(name, .missing))) : .notAQueue(name)
+      guard core.mayBeNew(name) else { throw .notAQueue(name) }
+      throw OperationError(
+        reason: .logNotFound,
+        "no queue \"\(name)\": check the name with `queue list`, or create it with `queue create`",
+        metadata: [("log", name), ("queue", name)])
     }
     self.init(log, core, rights: rights)
   }

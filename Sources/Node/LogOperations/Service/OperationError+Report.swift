@@ -263,10 +263,11 @@ extension ErrorReport {
     let (queues, jobs) = (UInt64(QueueSettings.maxQueues), QueueSettings.maxJobsInCluster)
     self =
       switch why {
+      // A write with an id can be meant for either.
       case .missing:
         ErrorReport(
           reason: .logNotFound,
-          "no queue \"\(log)\": check the name with `queue list`, or create it with `queue create`",
+          "no log or queue \"\(log)\": check the name with `log list`, or create it with `log create --index on` or `queue create`",
           metadata: [("log", log), ("queue", log)])
       case .notAQueue:
         report(
