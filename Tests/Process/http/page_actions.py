@@ -148,6 +148,8 @@ def a_key_is_erased_after_its_preview(site, page):
                                                                       for key in (b"-a", b"b", b"-a")]), timeout=HANG)
     show(page, "topic=-people")
     press(page, "Erase")
+    enter(page, term="typo")
+    confirm(page, "No record has this key", "#action-preview")
     enter(page, term="-a")
     confirm(page, "erases 2 records", "#action-preview")
     true("2 records" in site.shell(command(page, "--dry-run")), "the command erases as many")
@@ -155,7 +157,7 @@ def a_key_is_erased_after_its_preview(site, page):
     confirm(page, "2 records erased")
     equal(site.client.read("-people"), [b"b"])
     press(page, "Erase")
-    until(page, "#action-about", "Open: 2 records")
+    until(page, "#action-about", "is open: 2 records")
     page.keyboard.press("Escape")
 
 

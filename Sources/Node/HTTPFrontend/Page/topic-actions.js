@@ -2,11 +2,12 @@
 import { act } from "./action.js";
 import { command } from "./command.js";
 import { readRetention, retentionFields } from "./retention.js";
-import { ask, base64, call, refusal, stream } from "./server.js";
+import { ask, base64, call, refusal, stream, wholeList } from "./server.js";
 import { number, plural, range, timeText, topicOf } from "./view.js";
 
 /** Younger transactions are not shown: a healthy producer nearly always has one open. */
 const HELD_MS = 2000;
+const SHOWN_ERASURES = 3;
 
 export function createTopic() {
   act({
@@ -66,9 +67,9 @@ export async function writeRecord(log, isQueue) {
   });
 }
 
-function describeErasure({ records = 0, deadlineUnixNano, isSweeping, pending = [] }) {
+function describeErasure({ id, records = 0, deadlineUnixNano, isSweeping, pending = [] }) {
   const places = isSweeping ? pending.map(({ server, detail }) => `${server ?? "the bucket"}: ${detail}`).join("; ") : "waits for the sweep";
-  return `Open: ${plural(+records, "record")}, due by ${timeText(deadlineUnixNano)} (${places}).`;
+  return `Erasure ${id} is open: ${plural(+records, "record")}, due by ${timeText(deadlineUnixNano)} (${places}).`;
 }
 
 function planErasure(log, { by, term, sweep }) {
@@ -76,11 +77,11 @@ function planErasure(log, { by, term, sweep }) {
   const request = { log, [`${by}s`]: [base64(term)], now: !!sweep };
   async function preview() {
     const { records = 0 } = await call("Logs/Erase", { ...request, dryRun: true });
-    return { text: `This erases ${plural(+records, "record")} for good.`, isLoss: true };
+    return { text: +records ? `This erases ${plural(+records, "record")} for good.` : `No record has this ${by}. Check its spelling.`, isLoss: true };
   }
   async function run() {
     const { records = 0, erasure, unconfirmed } = await call("Logs/Erase", request);
-    const done = `${plural(+records, "record")} erased. The bytes will be gone by ${timeText(erasure.deadlineUnixNano)}.`;
+    const done = `${plural(+records, "record")} erased. Erasure ${erasure.id} removes the bytes by ${timeText(erasure.deadlineUnixNano)}.`;
     if (unconfirmed) throw Object.assign(refusal(`${unconfirmed.join(", ")} may serve them until catching up`), { done });
     return done;
   }
@@ -88,11 +89,16 @@ function planErasure(log, { by, term, sweep }) {
 }
 
 export async function eraseRecords(log) {
-  const { erasures = [] } = await call("Logs/ListErasures", {}, AbortSignal.timeout(10000)).catch(() => ({}));
-  const open = erasures.filter(({ log: name = "*" }) => (name.endsWith("*") ? log.startsWith(name.slice(0, -1)) : topicOf(name) === log));
+  const { items, error } = await wholeList("Logs/ListErasures", "erasures", ({ id }) => id, AbortSignal.timeout(10000))
+    .catch((error) => ({ items: [], error }));
+  const open = items.filter(({ log: name = "*" }) => (name.endsWith("*") ? log.startsWith(name.slice(0, -1)) : topicOf(name) === log));
+  const notes = open.slice(0, SHOWN_ERASURES).map(describeErasure);
+  if (open.length > SHOWN_ERASURES) notes.push(`“${command("erasure list")}” shows ${number(open.length - SHOWN_ERASURES)} more.`);
+  // Silence would say that all earlier erasures are finished.
+  if (error) notes.push(`Open erasures are unknown: ${error.message}.`);
   act({
     title: `Erase from ${log}`, verb: "Erase", needs: [["truncate", log]],
-    about: ["No reader gets these records again. Backup files keep them.", ...open.slice(0, 3).map(describeErasure)].join(" "),
+    about: ["No reader gets these records again. Backup files keep them.", ...notes].join(" "),
     fields: [
       { name: "by", label: "Records with this", choices: [["key", "key"], ["tag", "tag"]] }, { name: "term", label: "Key or tag" },
       { name: "sweep", label: "Sweep their bytes", choices: [["", "in 7 days"], ["now", "at once"]] },
