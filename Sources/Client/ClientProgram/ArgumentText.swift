@@ -7,7 +7,8 @@ package enum ArgumentText {
       guard let text = String(validating: bytes, as: UTF8.self) else {
         throw ProgramFailure.usage(
           "argument \(index + 1), \(quoted(bytes)), is not valid UTF-8",
-          hint: "for binary data, use `produce --frame length` with --file or standard input")
+          hint: "for binary data, use `produce --frame length` with --file or standard input; "
+            + "`get` and `erase` take a binary key with --base64")
       }
       texts.append(text)
     }

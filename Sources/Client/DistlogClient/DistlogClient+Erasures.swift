@@ -69,7 +69,17 @@ extension DistlogClient {
   ///   - now: whether the sweep of the bytes begins at once, not after 7 days.
   ///   - dryRun: whether only to count the records.
   public func erase(
-    _ log: String, keys: [[UInt8]] = [], tags: [[UInt8]] = [], offsets: [UInt64] = [],
+    _ log: String, keys: [String] = [], tags: [String] = [], offsets: [UInt64] = [],
+    now: Bool = false, dryRun: Bool = false
+  ) async throws(DistlogError) -> ErasureResult {
+    try await erase(
+      log, binaryKeys: keys.map { Array($0.utf8) }, tags: tags.map { Array($0.utf8) },
+      offsets: offsets, now: now, dryRun: dryRun)
+  }
+
+  /// Erases records by keys and tags that are not text.
+  public func erase(
+    _ log: String, binaryKeys keys: [[UInt8]], tags: [[UInt8]] = [], offsets: [UInt64] = [],
     now: Bool = false, dryRun: Bool = false
   ) async throws(DistlogError) -> ErasureResult {
     var request: EraseRequest = EraseRequest()
@@ -100,21 +110,31 @@ extension DistlogClient {
     }
   }
 
-  /// Returns when no server and no object of the bucket has bytes of this erasure, which can take days.
+  /// Returns when no server and no object of the bucket has bytes of this erasure, which can take days. Once the cluster has
+  /// answered, the wait outlasts any outage.
   ///
   /// - Parameters:
   ///   - id: of the erasure.
-  ///   - onProgress: gets the erasure each time that it is found unfinished.
+  ///   - onProgress: gets the erasure's last known state, again and again until it is finished.
   public func awaitErasure(_ id: UInt64, onProgress: @Sendable (Erasure) -> Void = { _ in })
     async throws(DistlogError)
   {
+    guard id > 0 else { throw .badOptions("no erasure has the id 0") }
     var request: ListErasuresRequest = ListErasuresRequest()
     request.id = id
     var pause: Duration = .milliseconds(200)
-    while let info = try await erasurePage(request).erasures.first {
+    var open: ErasureInfo? = try await erasurePage(request).erasures.first
+    while let info = open {
       onProgress(Erasure(info))
       guard (try? await Task.sleep(for: pause)) != nil else { throw .cancelled }
       pause = min(pause * 5 / 4, .seconds(10))
+      do {
+        open = try await erasurePage(request).erasures.first
+      } catch {
+        guard error.isTransient || error.isTokenExpired, error.reason != .clusterMismatch else {
+          throw error
+        }
+      }
     }
   }
 

@@ -13,21 +13,20 @@ extension AccessUpdate {
   }
 
   func requireConfirmation() throws(ProgramFailure) {
-    try ProgramFailure.requireConfirmation(of: unconfirmed)
+    if !unconfirmed.isEmpty { throw .unconfirmed("the change", on: unconfirmed) }
   }
 }
 
 extension ProgramFailure {
-  /// - Parameter unconfirmed: the servers that have not confirmed a change.
-  static func requireConfirmation(of unconfirmed: [String]) throws(ProgramFailure) {
-    guard !unconfirmed.isEmpty else { return }
+  /// The failure of a command whose change some servers have not confirmed.
+  static func unconfirmed(_ change: String, on servers: [String]) -> ProgramFailure {
     var failure = ProgramFailure(
       .unhealthy, code: .unconfirmed,
-      "the change is stored, but may not be in force on \(unconfirmed.joined(separator: ", "))",
+      "\(change) is stored, but may not be in force on \(servers.joined(separator: ", "))",
       hint: "a server applies it when it catches up; stop one that is cut off and still has clients"
     )
-    failure.metadata["servers"] = unconfirmed.joined(separator: ",")
-    throw failure
+    failure.metadata["servers"] = servers.joined(separator: ",")
+    return failure
   }
 }
 

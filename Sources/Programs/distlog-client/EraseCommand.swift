@@ -15,7 +15,8 @@ struct EraseCommand: Verb {
         distlog-client erase --deleted
 
       When the command returns, no server serves the records; if one has not confirmed that, the command fails. Their bytes \
-      leave all servers and the bucket in a sweep, which `erasure list` shows. Backup files keep them.
+      leave all servers and the bucket in a sweep, which `erasure list` shows. Backup files keep them. A pattern skips queues \
+      and the log "default".
       """)
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
@@ -56,10 +57,12 @@ struct EraseCommand: Verb {
 
   func validate() throws {
     guard [!(keys + tags).isEmpty, !offsets.isEmpty, deleted].count(where: { $0 }) == 1 else {
-      throw ValidationError("Give either --key and --tag, or --offset, or --deleted.")
+      throw ValidationError(
+        "Choose the records in one way: by --key or --tag, by --offset, or with --deleted.")
     }
     guard (log == nil) == deleted else {
-      throw ValidationError(deleted ? "--deleted concerns all logs: name none." : "Name a log.")
+      throw ValidationError(
+        deleted ? "--deleted concerns all logs: name none." : "Name a log, or '*' for all.")
     }
     _ = try bytes(of: keys + tags)
   }
@@ -71,44 +74,66 @@ struct EraseCommand: Verb {
         return Confirmation.Effect(text: "rewrite each file and object that has deleted records")
       }
       let found: ErasureResult = try await erase(by: client, dryRun: true)
+      found.warnings.forEach(context.notes.warnNow)
       return Confirmation.Effect(
-        text: "permanently erase \(found.summary) on every server", state: found.skippedText,
-        json: found.json)
+        text: "permanently erase \(found.summary) on every server", json: found.json)
     }
     guard goesOn else { return }
-    let result: ErasureResult = try await erase(by: client, dryRun: false)
-    if let text = result.skippedText { context.notes.warnNow(text) }
-    if wait, let id = result.erasure?.id { try await awaitSweep(id, client, context.notes) }
-    var json: JSONObject = result.json
-    json.set("finished", wait)
-    let deadline: String = CalendarTime.format(result.erasure?.deadline ?? 0)
-    let bytes: String =
-      wait ? "are gone" : "will be gone by \(deadline): see `distlog-client erasure list`"
+    var result: ErasureResult = try await erase(by: client, dryRun: false)
+    if confirmation.yes, !deleted { result.warnings.forEach(context.notes.warnNow) }
+    guard let erasure = result.erasure else {
+      throw ProgramFailure(.protocolError, code: .malformedAnswer, "the answer names no erasure")
+    }
+    // A wait can take days, and Ctrl-C must not hide what is erased already.
+    let text: String =
+      (deleted ? "" : "erased \(result.summary); ")
+      + "erasure \(erasure.id) removes the bytes by \(CalendarTime.format(erasure.deadline))"
+      + (wait ? "\n" : ": see `distlog-client erasure list`\n")
+    if !wait || !context.isJSON {
+      try context.show(json: result.json(isFinished: false), table: text)
+    }
+    if !result.unconfirmed.isEmpty {
+      let failure: ProgramFailure = .unconfirmed("the erasure", on: result.unconfirmed)
+      guard wait else { throw failure }
+      context.notes.warnNow(failure.message)
+    }
+    guard wait else { return }
+    try await awaitSweep(erasure.id, client, context.notes)
+    result.unconfirmed = []
     try context.show(
-      json: json,
-      table: (deleted ? "the bytes of deleted records " : "erased \(result.summary); the bytes ")
-        + bytes + "\n")
-    if !wait { try ProgramFailure.requireConfirmation(of: result.unconfirmed) }
+      json: result.json(isFinished: true),
+      table: "erasure \(erasure.id) is finished: the bytes are gone\n")
   }
 
   @MainActor
   private func erase(by client: DistlogClient, dryRun: Bool) async throws -> ErasureResult {
     guard let log else { return try await client.eraseDeleted(now: now) }
-    return try await client.erase(
-      log, keys: bytes(of: keys), tags: bytes(of: tags), offsets: offsets, now: now, dryRun: dryRun)
+    do {
+      return try await client.erase(
+        log, binaryKeys: bytes(of: keys), tags: bytes(of: tags), offsets: offsets, now: now,
+        dryRun: dryRun)
+    } catch let error as DistlogError where error.reason == .aclDenied && log == "*" {
+      // For other commands, a denial on `*` means that the right on any one log would do.
+      var failure: ProgramFailure = ProgramFailure(error)
+      failure.message = "\"\(error.metadata["subject"] ?? "")\" may not delete records of every log"
+      failure.hint =
+        "name a log or a prefix, or have an administrator allow `--action truncate --on '*'`"
+      throw failure
+    }
   }
 
   /// Says what it waits for, once that has stayed the same for some seconds.
   @MainActor
   private func awaitSweep(_ id: UInt64, _ client: DistlogClient, _ notes: Notes) async throws {
     let last: Mutex<(text: String, since: ContinuousClock.Instant?)> = Mutex(("", nil))
-    try await client.awaitErasure(id) { erasure in
-      let text: String = erasure.pendingText
+    try await client.awaitErasure(id) { [now] erasure in
+      let text: String =
+        erasure.pendingText + (now || erasure.isSweeping ? "" : "; --now would begin it at once")
       last.withLock { last in
         if last.text != text { last = (text, .now) }
         guard let since = last.since, since + .seconds(5) < .now else { return }
         last.since = nil
-        notes.warnNow("still waiting: \(text)")
+        notes.warnNow("erasure \(id) is still pending: \(text)")
       }
     }
   }
@@ -154,22 +179,38 @@ struct ErasureListCommand: Verb {
         CalendarTime.format(one.deadline), one.pendingText,
       ])
     }
-    try context.show(json: ["erasures": all.map(\.json)], table: table.text)
+    try context.show(json: ["erasures": all.map(\.jsonWithProgress)], table: table.text)
   }
 }
 
 extension ErasureResult {
   fileprivate var summary: String {
-    let names: [String] = logs.keys.sorted()
-    let rest: String = names.count > 5 ? " and \(names.count - 5) more logs" : ""
-    return RecordsText.count(records)
-      + (names.isEmpty ? "" : " of \(names.prefix(5).joined(separator: ", "))\(rest)")
+    RecordsText.count(records) + (logs.isEmpty ? "" : " of \(Self.listed(logs.keys.sorted()))")
   }
 
-  fileprivate var skippedText: String? {
-    skipped.isEmpty
-      ? nil
-      : "not searched: \(skipped.joined(separator: ", ")). Use `queue cancel` for jobs, and `log truncate` for the log \"default\""
+  /// Why records of the person may remain.
+  fileprivate var warnings: [String] {
+    var texts: [String] = []
+    if records == 0 {
+      texts.append("no record matches: check the spelling, unless this is a repeat")
+    }
+    if !skipped.isEmpty {
+      texts.append(
+        "not searched: \(Self.listed(skipped)). Use `queue cancel` for jobs, or `log truncate` for the log \"default\", "
+          + "and then `erase --deleted`")
+    }
+    return texts
+  }
+
+  private static func listed(_ names: [String]) -> String {
+    names.prefix(5).joined(separator: ", ")
+      + (names.count > 5 ? " and \(names.count - 5) more" : "")
+  }
+
+  fileprivate func json(isFinished: Bool) -> JSONObject {
+    var object: JSONObject = json
+    object.set("finished", isFinished)
+    return object
   }
 
   fileprivate var json: JSONObject {
@@ -196,6 +237,12 @@ extension Erasure {
     object.set("erased", time: erased)
     object.set("sweep", time: sweep)
     object.set("deadline", time: deadline)
+    return object
+  }
+
+  /// Only a list of erasures has their progress.
+  fileprivate var jsonWithProgress: JSONObject {
+    var object: JSONObject = json
     object.set("sweeping", isSweeping)
     object.set(
       "pending",

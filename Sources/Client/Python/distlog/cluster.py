@@ -7,7 +7,7 @@ import pathlib
 import random
 import time
 import weakref
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from typing import Any, Protocol
 
 from . import typed_text, versions
@@ -35,6 +35,8 @@ _NOTHING_CHANGED = ("NOT_LEADER", "NO_LEADER", "NOT_READY", "NOT_MEMBER", "DRAIN
 _FIRST_ATTEMPT = 0.7
 _FIRST_QUESTION = 0.5  # the same for the question who leads
 _FIRST_CONTACT = 5  # seconds until the first answer of any server
+_LENGTHY: float = 60  # seconds; a call that may take so long asks meanwhile whether its server still answers
+_WATCH_TIMEOUT: float = 10  # seconds for that answer, at most
 _REFUSAL_DELAY = 2  # seconds within which a server refuses a wrong password
 
 
@@ -110,6 +112,17 @@ class Cluster:
         if self._level < versions.LEVEL:
             await self._admit(server, request, connect)
         return await self._unary(server, path, request, connect, timeout, pace)
+
+    async def _watch(self, server: str, attempt: Coroutine[Any, Any, Any]) -> Any:
+        """Awaits a lengthy attempt for as long as its server answers other calls."""
+        task = self.runtime.spawn(attempt, ends_with_call=True)
+        try:
+            while not await self.runtime.wait([task], SILENCE):
+                if await self._ask(server, min(self.settings.timeout, _WATCH_TIMEOUT)) is None and not task.done():
+                    raise DistlogError(StatusCode.DEADLINE_EXCEEDED, "DEADLINE_EXCEEDED", f"{server} has stopped answering")
+            return task.result()
+        finally:
+            task.cancel()
 
     async def _admit(self, server: str, request: Any, timeout: float) -> None:
         """Raises an error if the server would ignore a part of the request. Nothing of it has been sent then."""
@@ -204,6 +217,8 @@ class Cluster:
         request = request or method(path)[0](**fields)
         began, attempt, is_in_doubt, server = time.monotonic(), self.call_pace.limit, False, ""
         pace: Pace | None = None if wait else self.call_pace
+        # What `wait` adds to the timeout. A lengthy call gets only what servers have used, or it would outlast any outage.
+        held: float = wait if wait < _LENGTHY else 0
         while True:
             try:
                 # A call that gets only one attempt must not go to a leader that has stopped answering.
@@ -213,12 +228,13 @@ class Cluster:
                     raise in_doubt(error) from error
                 raise
             # Until a server has answered, a wrong setting is more likely than an outage.
-            limit = began + wait + (self.settings.timeout if self._id else min(self.settings.timeout, _FIRST_CONTACT))
+            limit = began + held + (self.settings.timeout if self._id else min(self.settings.timeout, _FIRST_CONTACT))
             sent = time.monotonic()
             rest = max(limit - sent, 0.1)
             brief = min(rest, attempt)
             try:
-                return await self._attempt(server, path, request, brief, wait + (brief if repeats else rest), pace)
+                work = self._attempt(server, path, request, brief, wait + (brief if repeats else rest), pace)
+                return await (work if wait < _LENGTHY else self._watch(server, work))
             except DistlogError as error:
                 failure = error
             except Exception as error:
@@ -233,6 +249,9 @@ class Cluster:
             elif is_temporary(failure) and failure.reason != "PASSWORD_INVALID":
                 self._leader = ""
             is_certain = failure.reason in _NOTHING_CHANGED
+            if not is_certain or failure.reason == "TRANSACTION_OPEN":
+                used: float = min(time.monotonic() - sent, wait - held)
+                held, limit = held + used, limit + used
             # What this attempt says is not true of an earlier one without a response.
             is_in_doubt = is_in_doubt or is_temporary(failure) and not is_certain
             failure.is_outcome_unknown = failure.is_outcome_unknown or is_in_doubt

@@ -6,10 +6,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from .cluster import Cluster
+from .cluster import Cluster, is_temporary
 from .guards import terms_of
+from .types import DistlogError
 
-_LONGEST_ERASURE: float = 300  # seconds, besides the timeout. A log without an index is read completely
+_LONGEST_ERASURE: float = 86_400  # seconds, besides the timeout. A log without an index is read completely
 
 
 @dataclass(frozen=True)
@@ -75,20 +76,32 @@ class ErasureCalls:
                 return found
 
     async def await_erasure(self, id: int) -> None:
-        """Returns when no server and no object of the bucket has bytes of this erasure, which can take days."""
+        """Returns when no server and no object of the bucket has bytes of this erasure, which can take days.
+
+        Once the cluster has answered, the wait outlasts any outage.
+        """
         if id < 1:
             raise ValueError("`id` must be that of an erasure")
         pause: float = 0.2
-        while (await self._cluster.call("/log.v1.Logs/ListErasures", id=id)).erasures:
+        is_open: bool = await self._is_open(id)
+        while is_open:
             await self._cluster.runtime.sleep(pause)
             pause = min(1.25 * pause, 10)
+            try:
+                is_open = await self._is_open(id)
+            except DistlogError as error:
+                if not is_temporary(error) or error.reason == "CLUSTER_MISMATCH":
+                    raise
+
+    async def _is_open(self, id: int) -> bool:
+        return bool((await self._cluster.call("/log.v1.Logs/ListErasures", id=id)).erasures)
 
     async def _erase(self, **fields: Any) -> ErasureResult:
         answer: Any = await self._cluster.call("/log.v1.Logs/Erase", wait=_LONGEST_ERASURE, **fields)
         return ErasureResult(
             erasure=_erasure_of(answer.erasure) if answer.HasField("erasure") else None, records=answer.records,
-            logs={log.name: log.records
-                  for log in answer.logs}, skipped=list(answer.skipped), unconfirmed=list(answer.unconfirmed))
+            logs={log.name: log.records for log in answer.logs},
+            skipped=list(answer.skipped), unconfirmed=list(answer.unconfirmed))
 
 
 def _erasure_of(info: Any) -> Erasure:

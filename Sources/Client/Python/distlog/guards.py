@@ -34,7 +34,9 @@ def terms_of(name: str, terms: Iterable[str | bytes], one: str | bytes | None = 
     """The keys or tags of the argument `name`, and `one` more."""
     if isinstance(terms, (str, bytes)):
         raise TypeError(f"`{name}` is a list, not one {type(terms).__name__}")
-    found: list[bytes] = [term.encode() if isinstance(term, str) else term for term in [*terms, one] if term is not None]
+    found: list[bytes] = [term.encode() if isinstance(term, str) else term for term in (terms if one is None else [*terms, one])]
+    if not all(isinstance(term, bytes) for term in found):
+        raise TypeError(f"each of the `{name}` must be str or bytes")
     if b"" in found:
         raise ValueError(f"one of the `{name}` is empty")
     return found

@@ -51,6 +51,18 @@ extension RealServerTests {
     withExtendedLifetime(server) {}
   }
 
+  @Test func `keys are erased as text or as bytes`() async throws {
+    let server = try await RealServer()
+    let client = try await Self.indexed("people", on: server)
+    try await client.produce(["alice", "bob", "eve"].map { Record($0, key: $0) }, to: "people")
+    #expect(try await client.erase("people", keys: ["alice"]).logs == ["people": 1])
+    #expect(try await client.erase("people", binaryKeys: [Array("bob".utf8)]).records == 1)
+    let left = try await client.history(keys: ["alice", "bob", "eve"], in: "people")
+    #expect(left.records.map(\.offset) == [2])
+    await #expect(throws: DistlogError.self) { try await client.awaitErasure(0) }
+    withExtendedLifetime(server) {}
+  }
+
   @Test func `a duplicate by ids has its offsets, and uses no sequence number`() async throws {
     let server = try await RealServer()
     let client = try await Self.indexed("one", "two", on: server)
