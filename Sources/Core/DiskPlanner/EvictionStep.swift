@@ -1,4 +1,4 @@
-/// What moves between the disk and the bucket next (docs/disk-space.md#eviction). It runs beside the steps of cleaning,
+/// What moves between the disk and the bucket next (docs/bucket.md#keep-less-on-disk). It runs beside the steps of cleaning,
 /// which never wait for the bucket.
 package enum EvictionStep: Equatable, Sendable {
   /// The bucket's objects replace the files up to this entry.
