@@ -26,7 +26,7 @@ let core: [Target] = [
     uses: "Protobuf", "TextFormats", "Diagnostics"),
   layer("Core", "AccessControl"),
   layer("Core", "Metrics"),
-  layer("Core", "JSON"),
+  layer("Core", "JSON", uses: "TextFormats"),
   layer(
     "Core", "ProtobufJSON",
     uses: "Protobuf", "TextFormats", "JSON"),
@@ -264,7 +264,7 @@ let tests: [Target] = [
   test("Unit/IO", "CommitLogTests", uses: "CommitLog", "SimulatedDisk"),
   test("Unit/Core", "AccessControlTests", uses: "AccessControl"),
   test("Unit/IO", "ExpressionsTests", uses: "Expressions"),
-  test("Unit/Core", "JSONTests", uses: "JSON"),
+  test("Unit/Core", "JSONTests", uses: "TextFormats", "JSON", "Raft"),
   test(
     "Unit/Core", "ProtobufJSONTests",
     uses: "TextFormats", "ProtobufJSON", "APIDescription", "TestSupport"),

@@ -87,9 +87,9 @@ package struct RecordFormat: Equatable, Sendable {
     switch part {
     case .text(let bytes): bytes.withUnsafeBytes { output.append($0) }
     case .log: output.append(log)
-    case .offset: output.append(String(record.offset))
-    case .term: output.append(String(record.term))
-    case .time(let form): output.append(Self.text(of: record.timestamp, form))
+    case .offset: output.append(decimal: record.offset)
+    case .term: output.append(decimal: record.term)
+    case .time(let form): Self.write(time: record.timestamp, form, to: &output)
     case .key(let encoding): Self.write(record.key, encoding, to: &output)
     case .value(let encoding): Self.write(record.value, encoding, to: &output)
     case .keyBytes(let isBigEndian): Self.write(record.key.count, isBigEndian, to: &output)
@@ -103,12 +103,12 @@ package struct RecordFormat: Equatable, Sendable {
     }
   }
 
-  private static func text(of time: UInt64, _ form: TimeForm) -> String {
+  private static func write(time: UInt64, _ form: TimeForm, to output: inout OutputBuffer) {
     switch form {
-    case .rfc3339: CalendarTime.format(time)
-    case .seconds: String(time / 1_000_000_000)
-    case .milliseconds: String(time / 1_000_000)
-    case .nanoseconds: String(time)
+    case .rfc3339: output.append(time: time)
+    case .seconds: output.append(decimal: time / 1_000_000_000)
+    case .milliseconds: output.append(decimal: time / 1_000_000)
+    case .nanoseconds: output.append(decimal: time)
     }
   }
 
@@ -119,7 +119,7 @@ package struct RecordFormat: Equatable, Sendable {
     case .raw: output.append(bytes)
     case .hex: output.appendHex(bytes)
     case .base64: output.appendBase64(bytes)
-    case .json: output.append(JSONText.quoted(String(decoding: bytes, as: UTF8.self)))
+    case .json: output.appendQuoted(bytes)
     }
   }
 

@@ -161,7 +161,7 @@ package enum RecordJSON {
   ) throws(Unreadable) {
     var seen: [String] = []
     for member in members {
-      let name = JSONText.quoted(member)
+      var name: String { JSONText.quoted(member) }
       guard names.contains(member) else {
         throw Unreadable(
           reason: "\(name) is not a member of \(what)", isUsage: true,
@@ -187,10 +187,7 @@ package enum RecordJSON {
     case nil, .null: return []
     case .string(let text):
       // Parsers of the protobuf JSON form must also accept the URL-safe base64 alphabet.
-      let standard =
-        text.utf8.contains(where: { $0 == 0x2D || $0 == 0x5F })
-        ? String(text.map { $0 == "-" ? "+" : $0 == "_" ? "/" : $0 }) : text
-      guard let bytes = Base64.decode(standard) else {
+      guard let bytes = Base64.decode(text, alphabet: .either) else {
         throw Unreadable(reason: "\"\(name)\" is not base64")
       }
       return bytes
@@ -245,13 +242,21 @@ package enum RecordJSON {
     _ record: borrowing RecordView, headers: [Record.Header], log: String? = nil,
     to output: inout OutputBuffer
   ) {
-    output.append(log.map { "{\"log\":\(JSONText.quoted($0))," } ?? "{")
-    let time = CalendarTime.format(record.timestamp)
-    output.append("\"offset\":\(record.offset),\"timestamp\":\"\(time)\"")
+    output.append(literal: "{")
+    if let log {
+      output.append(literal: "\"log\":")
+      output.appendQuoted(log)
+      output.append(literal: ",")
+    }
+    output.append(literal: "\"offset\":")
+    output.append(decimal: record.offset)
+    output.append(literal: ",\"timestamp\":\"")
+    output.append(time: record.timestamp)
+    output.append(literal: "\"")
     if !record.key.isEmpty {
-      output.append(",\"key\":\"")
+      output.append(literal: ",\"key\":\"")
       output.appendBase64(record.key)
-      output.append("\"")
+      output.append(literal: "\"")
     }
     if record.hasEmptyKey { output.append(",\"hasEmptyKey\":true") }
     if record.hasNullValue { output.append(",\"hasNullValue\":true") }
@@ -259,7 +264,7 @@ package enum RecordJSON {
       output.append(",\"headers\":[")
       for (index, header) in headers.enumerated() {
         output.append(index == 0 ? "{\"name\":" : ",{\"name\":")
-        output.append(JSONText.quoted(header.name))
+        output.appendQuoted(header.name)
         if header.hasNullValue { output.append(",\"hasNullValue\":true") }
         output.append(",\"value\":\"")
         header.value.withUnsafeBytes { output.appendBase64($0) }
@@ -267,8 +272,10 @@ package enum RecordJSON {
       }
       output.append("]")
     }
-    output.append(",\"term\":\(record.term),\"value\":\"")
+    output.append(literal: ",\"term\":")
+    output.append(decimal: record.term)
+    output.append(literal: ",\"value\":\"")
     output.appendBase64(record.value)
-    output.append("\"}")
+    output.append(literal: "\"}")
   }
 }

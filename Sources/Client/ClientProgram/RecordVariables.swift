@@ -1,5 +1,4 @@
 internal import DistlogClient
-internal import Foundation
 internal import JSON
 
 /// The variables in which the command of `--exec` finds what a record has beside its value.
@@ -38,7 +37,7 @@ struct RecordVariables {
     var object: JSONObject = JSONObject()
     object.set("name", header.name)
     if header.hasNullValue { object.set("hasNullValue", true) }
-    object.set("value", Data(header.value).base64EncodedString())
+    object.set("value", base64: header.value)
     return object.text
   }
 }

@@ -8,6 +8,11 @@ package enum CalendarTime {
 
   /// Like `parse`, but accepts the years 0 to 9999. The result is negative for times before 1970.
   package static func nanoseconds(_ text: String) -> Int128? {
+    var text: String = text
+    return text.withUTF8 { nanoseconds(UnsafeRawBufferPointer($0)) }
+  }
+
+  package static func nanoseconds(_ text: UnsafeRawBufferPointer) -> Int128? {
     var fields = Fields(text)
     guard let year = fields.number(4), fields.take("-"), let month = fields.number(2),
       fields.take("-"), let day = fields.number(2),
@@ -16,7 +21,8 @@ package enum CalendarTime {
     var seconds = daysSince1970(year: year, month: month, day: day) * 86_400
     var nanoseconds: Int64 = 0
     if !fields.isAtEnd {
-      guard fields.takeAny("Tt "), let hour = fields.number(2), fields.take(":"),
+      guard fields.take("T") || fields.take("t") || fields.take(" "),
+        let hour = fields.number(2), fields.take(":"),
         let minute = fields.number(2), fields.take(":"), let second = fields.number(2),
         hour < 24, minute < 60, second <= 60
       else { return nil }
@@ -33,29 +39,32 @@ package enum CalendarTime {
 
   /// Formats a time in UTC with nine fractional digits, so that times sort as text.
   package static func format(_ nanoseconds: UInt64) -> String {
+    String(unsafeUninitializedCapacity: textBytes) { text in
+      text.baseAddress.map { write(nanoseconds, to: UnsafeMutableRawPointer($0)) } ?? 0
+    }
+  }
+
+  static let textBytes: Int = 30
+
+  /// Writes the text of `format`, and returns its length.
+  static func write(_ nanoseconds: UInt64, to text: UnsafeMutableRawPointer) -> Int {
     let seconds = Int64(nanoseconds / 1_000_000_000)
     let (year, month, day) = date(daysSince1970: seconds / 86_400)
     let time = seconds % 86_400
-    return String(unsafeUninitializedCapacity: 30) { text in
-      var end = 0
-      func put(_ value: Int64, digits: Int, then separator: Unicode.Scalar) {
-        var rest = value
-        for place in (end..<end + digits).reversed() {
-          text[place] = UInt8(ascii: "0") + UInt8(rest % 10)
-          rest /= 10
-        }
-        text[end + digits] = UInt8(ascii: separator)
-        end += digits + 1
-      }
-      put(year, digits: 4, then: "-")
-      put(month, digits: 2, then: "-")
-      put(day, digits: 2, then: "T")
-      put(time / 3600, digits: 2, then: ":")
-      put(time / 60 % 60, digits: 2, then: ":")
-      put(time % 60, digits: 2, then: ".")
-      put(Int64(nanoseconds % 1_000_000_000), digits: 9, then: "Z")
-      return end
+    var end = 0
+    @inline(__always) func put(_ value: Int64, digits: Int, then separator: Unicode.Scalar) {
+      (text + end).storeDecimal(UInt64(value), digits: digits)
+      text.storeBytes(of: UInt8(ascii: separator), toByteOffset: end + digits, as: UInt8.self)
+      end += digits + 1
     }
+    put(year, digits: 4, then: "-")
+    put(month, digits: 2, then: "-")
+    put(day, digits: 2, then: "T")
+    put(time / 3600, digits: 2, then: ":")
+    put(time / 60 % 60, digits: 2, then: ":")
+    put(time % 60, digits: 2, then: ".")
+    put(Int64(nanoseconds % 1_000_000_000), digits: 9, then: "Z")
+    return end
   }
 
   package static func daysIn(_ month: Int64, of year: Int64) -> Int64 {
@@ -97,19 +106,17 @@ package enum CalendarTime {
 
 /// A parser for the parts of an RFC 3339 time.
 private struct Fields {
-  private var rest: Substring.UTF8View
+  private var rest: Slice<UnsafeRawBufferPointer>
 
-  init(_ text: String) { rest = Substring(text).utf8 }
+  init(_ text: UnsafeRawBufferPointer) { rest = text[...] }
 
   var isAtEnd: Bool { rest.isEmpty }
 
-  mutating func takeAny(_ characters: String) -> Bool {
-    guard let next = rest.first, characters.utf8.contains(next) else { return false }
-    rest = rest.dropFirst()
+  mutating func take(_ character: Unicode.Scalar) -> Bool {
+    guard rest.first == UInt8(ascii: character) else { return false }
+    rest.removeFirst()
     return true
   }
-
-  mutating func take(_ character: String) -> Bool { takeAny(character) }
 
   /// Parses a number of exactly `count` digits.
   mutating func number(_ count: Int) -> Int64? {
@@ -117,7 +124,7 @@ private struct Fields {
     for _ in 0..<count {
       guard let next = rest.first, (0x30...0x39).contains(next) else { return nil }
       value = value * 10 + Int64(next - 0x30)
-      rest = rest.dropFirst()
+      rest.removeFirst()
     }
     return value
   }
@@ -129,7 +136,7 @@ private struct Fields {
     while let next = rest.first, (0x30...0x39).contains(next) {
       if count < 9 { value = value * 10 + Int64(next - 0x30) }
       count += 1
-      rest = rest.dropFirst()
+      rest.removeFirst()
     }
     guard count > 0 else { return nil }
     for _ in min(count, 9)..<9 { value *= 10 }
@@ -138,7 +145,7 @@ private struct Fields {
 
   /// Parses an offset from UTC, such as `+02:00`, and returns it in seconds. East of Greenwich is positive.
   mutating func zone() -> Int64? {
-    if takeAny("Zz") { return 0 }
+    if take("Z") || take("z") { return 0 }
     let sign: Int64
     if take("+") { sign = 1 } else if take("-") { sign = -1 } else { return nil }
     guard let hours = number(2), take(":"), let minutes = number(2), hours < 24, minutes < 60

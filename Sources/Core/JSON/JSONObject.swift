@@ -1,3 +1,5 @@
+import TextFormats
+
 /// Builds the text of one JSON object (RFC 8259). Members appear in the order in which they are given; nil adds none.
 package struct JSONObject: ExpressibleByDictionaryLiteral {
   private var members: [String] = []
@@ -13,6 +15,10 @@ package struct JSONObject: ExpressibleByDictionaryLiteral {
   }
 
   package mutating func set(_ name: String, time: UInt64) { set(name, JSONTime(time)) }
+
+  package mutating func set(_ name: String, base64 bytes: [UInt8]) {
+    set(name, Base64.encode(bytes, isPadded: true))
+  }
 
   package var text: String { "{" + members.joined(separator: ",") + "}" }
 }

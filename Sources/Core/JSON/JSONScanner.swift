@@ -22,7 +22,10 @@ struct JSONScanner {
     return true
   }
 
-  mutating func skip(word: String) -> Bool { word.unicodeScalars.allSatisfy { skip($0) } }
+  @inline(__always)
+  mutating func skip(word: StaticString) -> Bool {
+    (0..<word.utf8CodeUnitCount).allSatisfy { skip(Unicode.Scalar(word.utf8Start[$0])) }
+  }
 
   /// Returns the positions of the skipped bytes.
   @discardableResult @inline(__always)
@@ -53,7 +56,9 @@ struct JSONScanner {
   /// Skips the bytes of a string up to a quote, a backslash or a control character.
   @discardableResult @inline(__always)
   mutating func skipUnescaped() -> Range<Int> {
-    skip { $0 >= 0x20 && $0 != UInt8(ascii: "\"") && $0 != UInt8(ascii: "\\") }
+    let start: Int = position
+    position = bytes.baseAddress?.firstMark(from: start, to: count) { $0.stringStops } ?? start
+    return Range(uncheckedBounds: (start, position))
   }
 
   /// Reads what follows a backslash, and returns the UTF-16 code unit that it stands for.

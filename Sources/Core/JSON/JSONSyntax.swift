@@ -31,24 +31,47 @@ package enum JSONSyntax {
   package static func members(
     of bytes: UnsafeRawBufferPointer, limit: Int
   ) throws(JSONValue.Malformed) -> [(name: Range<Int>, value: Range<Int>)] {
+    var found: [(name: Range<Int>, value: Range<Int>)] = []
+    found.reserveCapacity(8)
+    try forEachMember(of: bytes) { name, value in
+      found.append((name, value))
+      return found.count <= limit
+    }
+    return found
+  }
+
+  /// The same without a list. Stops if `body` returns false, and then returns false, too.
+  @discardableResult
+  package static func forEachMember(
+    of bytes: UnsafeRawBufferPointer, _ body: (_ name: Range<Int>, _ value: Range<Int>) -> Bool
+  ) throws(JSONValue.Malformed) -> Bool {
     guard bytes.isUTF8 else { throw .init(position: 0, reason: "the text is not UTF-8") }
     var scanner = JSONScanner(bytes)
-    var found: [(name: Range<Int>, value: Range<Int>)] = []
     guard scanner.take("{") else { throw .init(position: scanner.position, reason: "expected {") }
     if !scanner.take("}") {
       repeat {
         guard let name = scanner.range(of: { $0.skipString() }), scanner.take(":"),
           let value = scanner.range(of: { $0.skipValue(depth: 0) })
         else { throw scanner.failure }
-        found.append((name, value))
-        if found.count > limit { return found }
+        guard body(name, value) else { return false }
       } while scanner.take(",")
       guard scanner.take("}") else { throw scanner.failure }
     }
     guard scanner.takeEnd() else {
       throw .init(position: scanner.position, reason: "unexpected text after the object")
     }
-    return found
+    return true
+  }
+
+  /// The bytes between the quotes of a valid JSON value; nil if it is no string, or has an escape.
+  package static func content(ofPlainString value: UnsafeRawBufferPointer)
+    -> UnsafeRawBufferPointer?
+  {
+    var scanner = JSONScanner(value)
+    guard scanner.skip("\""), case let content = scanner.skipUnescaped(), scanner.skip("\"") else {
+      return nil
+    }
+    return UnsafeRawBufferPointer(rebasing: value[content])
   }
 }
 
@@ -114,10 +137,4 @@ extension JSONScanner {
   }
 
   private mutating func skipDigits() -> Bool { !skip { (0x30...0x39).contains($0) }.isEmpty }
-}
-
-extension UnsafeRawBufferPointer {
-  package var isUTF8: Bool {
-    withMemoryRebound(to: UInt8.self) { (try? UTF8Span(validating: $0.span)) != nil }
-  }
 }

@@ -27,7 +27,14 @@ package enum JSONValue: Equatable, Sendable {
   /// The member with this name; the last one if the name is repeated, as in most JSON libraries.
   package subscript(name: String) -> JSONValue? {
     guard case .object(let members) = self else { return nil }
-    return members.last { $0.name.utf8.elementsEqual(name.utf8) }?.value
+    let length: Int = name.utf8.count
+    for place in members.indices.reversed()
+    where members[place].name.utf8.count == length
+      && members[place].name.utf8.elementsEqual(name.utf8)
+    {
+      return members[place].value
+    }
+    return nil
   }
 }
 
@@ -78,20 +85,22 @@ extension JSONScanner {
 
   /// Unlike `JSONSyntax`, accepts what `Double` does, such as `01` and `1.`.
   private mutating func number() throws(JSONValue.Malformed) -> JSONValue {
-    let digits = skip { "+-.eE0123456789".utf8.contains($0) }
-    let text = String(decoding: bytes[digits], as: UTF8.self)
-    guard Double(text) != nil else { throw failure("expected a number") }
+    let whole: Range<Int> = skip { (0x30...0x39).contains($0) }
+    let rest: Range<Int> = skip { "+-.eE0123456789".utf8.contains($0) }
+    let digits = UnsafeRawBufferPointer(rebasing: bytes[whole.lowerBound..<rest.upperBound])
+    let text = String(decoding: digits, as: UTF8.self)
+    guard rest.isEmpty || Double(text) != nil else { throw failure("expected a number") }
     return .number(text)
   }
 
   /// Reads what follows an opening quote.
   private mutating func string() throws(JSONValue.Malformed) -> String {
-    var content: [UInt8] = []
-    while true {
-      let unescaped = skipUnescaped()
-      content.append(contentsOf: UnsafeRawBufferPointer(rebasing: bytes[unescaped]))
-      guard skip("\\"), !isAtEnd else { break }
-      content.append(contentsOf: String(try escapedScalar()).utf8)
+    let plain = UnsafeRawBufferPointer(rebasing: bytes[skipUnescaped()])
+    if plain.isUTF8, skip("\"") { return String(decoding: plain, as: UTF8.self) }
+    var content: [UInt8] = Array(plain)
+    while skip("\\"), !isAtEnd {
+      UTF8.encode(try escapedScalar()) { content.append($0) }
+      content.append(contentsOf: UnsafeRawBufferPointer(rebasing: bytes[skipUnescaped()]))
     }
     guard !isAtEnd else { throw failure("a string has no closing quote") }
     guard skip("\"") else { throw failure("a control character must be escaped", at: position + 1) }

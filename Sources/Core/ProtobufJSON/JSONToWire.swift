@@ -146,15 +146,7 @@ private struct JSONToWire {
 
   /// Takes both alphabets of RFC 4648.
   private func bytes(_ text: Text) throws(MappingError) -> [UInt8] {
-    guard isString(text) else { throw MappingError("must be a string in base64") }
-    let standard: [UInt8] = try string(text).utf8.map { (digit: UInt8) -> UInt8 in
-      switch digit {
-      case UInt8(ascii: "-"): UInt8(ascii: "+")
-      case UInt8(ascii: "_"): UInt8(ascii: "/")
-      default: digit
-      }
-    }
-    guard let bytes = Base64.decode(String(decoding: standard, as: UTF8.self)) else {
+    guard isString(text), let bytes = Base64.decode(try string(text), alphabet: .either) else {
       throw MappingError("must be a string in base64")
     }
     return bytes

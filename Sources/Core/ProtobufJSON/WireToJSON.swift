@@ -99,7 +99,8 @@ private struct WireToJSON: ~Copyable {
       .enumerated()
     {
       output.append(position == 0 ? "{" : ",")
-      output.append(JSONText.quoted(String(decoding: entry.key, as: UTF8.self)) + ":")
+      entry.key.withUnsafeBytes { output.appendQuoted($0) }
+      output.append(":")
       try write(kind, entry.value)
     }
     output.append("}")
@@ -109,7 +110,7 @@ private struct WireToJSON: ~Copyable {
     let content: UnsafeRawBufferPointer = value.contents.last ?? .init(start: nil, count: 0)
     switch kind {
     case .bool: output.append(value.number == 0 ? "false" : "true")
-    case .string: output.append(JSONText.quoted(String(decoding: content, as: UTF8.self)))
+    case .string: output.appendQuoted(content)
     case .bytes:
       output.append("\"")
       output.appendBase64(content)

@@ -100,7 +100,7 @@ package struct ScramExchange: Sendable {
   }
 
   private static func base64(_ bytes: [UInt8]) -> String {
-    Base64.encode(bytes) + String(repeating: "=", count: (3 - bytes.count % 3) % 3)
+    Base64.encode(bytes, isPadded: true)
   }
 }
 

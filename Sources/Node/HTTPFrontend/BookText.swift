@@ -1,4 +1,3 @@
-import Foundation
 import GRPCWire
 import JSON
 import LogAPI
@@ -38,7 +37,7 @@ enum BookText {
 
   /// The response to `GET /`, with its names in the order of the book.
   @Sendable static func answer(_ record: LogAPI.Record) -> String {
-    let value = Data(record.value).base64EncodedString()
+    let value = Base64.encode(record.value, isPadded: true)
     return "{\"record\":{\"value\":\"\(value)\",\"offset\":\(record.offset)}}"
   }
 

@@ -1,6 +1,5 @@
 import ClientProgram
 import DistlogClient
-import Foundation
 import JSON
 import LogAPI
 
@@ -18,7 +17,7 @@ extension ScheduleDescription {
     }
     var members = JSONObject()
     for header in headers.sorted(by: <) { members.set(header.key, header.value) }
-    object.set("value", Data(value).base64EncodedString())
+    object.set("value", base64: value)
     object.set("headers", members)
     object.set("next", nextTimes.map(JSONTime.init))
     object.set("added", added)

@@ -35,12 +35,25 @@ struct Dump: ParsableCommand {
     var left = n ?? .max
     var faults = 0
     guard left > 0 else { return }
-    var buffer = Data()
+    var buffer: OutputBuffer = OutputBuffer()
     let isTerminal: Bool = OutputSink.standardOutput.isTerminal
+    func flush() {
+      buffer.withUnsafeBytes { bytes in
+        if isTerminal {
+          Exit.write(String(decoding: bytes, as: UTF8.self).escapingControls)
+        } else {
+          Exit.write(Data(bytes))
+        }
+      }
+      buffer.removeAll()
+    }
     func print(_ record: Record, isOpen: Bool) -> Bool {
-      let text: String = line(record, isOpen: isOpen) + "\n"
-      buffer.append(contentsOf: (isTerminal ? text.escapingControls : text).utf8)
-      if buffer.count > 1 << 16 { flush(&buffer) }
+      if output == .table {
+        Self.writeRow(record, isOpen: isOpen, to: &buffer)
+      } else {
+        Self.writeJSON(record, isOpen: isOpen, to: &buffer)
+      }
+      if buffer.count > 1 << 16 { flush() }
       left -= 1
       return left > 0
     }
@@ -61,47 +74,55 @@ struct Dump: ParsableCommand {
     } catch let code as ArgumentParser.ExitCode {
       throw code
     } catch {
-      flush(&buffer)
+      flush()
       Exit.leave(error)
     }
-    flush(&buffer)
+    flush()
     if faults > 0 { throw ExitCode(10) }
   }
 
-  private func flush(_ buffer: inout Data) {
-    Exit.write(buffer)
-    buffer.removeAll(keepingCapacity: true)
+  private static func writeRow(_ record: Record, isOpen: Bool, to line: inout OutputBuffer) {
+    line.append(decimal: record.offset)
+    line.append(literal: "  ")
+    line.append(time: record.timestamp)
+    line.append(literal: "  ")
+    record.key.withUnsafeBytes { line.appendQuoted($0) }
+    line.append(literal: "  ")
+    record.value.withUnsafeBytes { line.appendQuoted($0) }
+    line.append(literal: isOpen ? "  (open transaction)\n" : "\n")
   }
 
-  private func line(_ record: Record, isOpen: Bool) -> String {
-    if output == .table {
-      return "\(record.offset)  \(CalendarTime.format(record.timestamp))  "
-        + "\(Self.text(record.key))  \(Self.text(record.value))\(isOpen ? "  (open transaction)" : "")"
+  private static func writeJSON(_ record: Record, isOpen: Bool, to line: inout OutputBuffer) {
+    line.append(literal: "{\"offset\":")
+    line.append(decimal: record.offset)
+    if record.timestamp == 0 {
+      line.append(literal: ",\"timestamp\":null")
+    } else {
+      line.append(literal: ",\"timestamp\":\"")
+      line.append(time: record.timestamp)
+      line.append(literal: "\"")
     }
-    var object = JSONObject()
-    object.set("offset", record.offset)
-    object.set("timestamp", time: record.timestamp)
-    object.set("term", record.term)
-    if !record.key.isEmpty { object.set("key", Data(record.key).base64EncodedString()) }
-    object.set("value", Data(record.value).base64EncodedString())
-    if record.hasEmptyKey { object.set("hasEmptyKey", true) }
-    if record.hasNullValue { object.set("hasNullValue", true) }
-    if isOpen { object.set("inOpenTransaction", true) }
-    if !record.headers.isEmpty {
-      object.set(
-        "headers",
-        record.headers.map { header in
-          var one = JSONObject()
-          one.set("name", header.name)
-          one.set("value", Data(header.value).base64EncodedString())
-          if header.hasNullValue { one.set("hasNullValue", true) }
-          return one
-        })
+    line.append(literal: ",\"term\":")
+    line.append(decimal: record.term)
+    if !record.key.isEmpty { write(",\"key\":\"", record.key, to: &line) }
+    write(",\"value\":\"", record.value, to: &line)
+    if record.hasEmptyKey { line.append(literal: ",\"hasEmptyKey\":true") }
+    if record.hasNullValue { line.append(literal: ",\"hasNullValue\":true") }
+    if isOpen { line.append(literal: ",\"inOpenTransaction\":true") }
+    for (place, header) in record.headers.enumerated() {
+      line.append(literal: place == 0 ? ",\"headers\":[{\"name\":" : ",{\"name\":")
+      line.appendQuoted(header.name)
+      write(",\"value\":\"", header.value, to: &line)
+      if header.hasNullValue { line.append(literal: ",\"hasNullValue\":true") }
+      line.append(literal: place == record.headers.count - 1 ? "}]" : "}")
     }
-    return object.text
+    line.append(literal: "}\n")
   }
 
-  private static func text(_ bytes: [UInt8]) -> String {
-    JSONText.quoted(String(decoding: bytes, as: UTF8.self))
+  /// - Parameter start: the member up to the opening quote of its string.
+  private static func write(_ start: StaticString, _ bytes: [UInt8], to line: inout OutputBuffer) {
+    line.append(literal: start)
+    bytes.withUnsafeBytes { line.appendBase64($0) }
+    line.append(literal: "\"")
   }
 }

@@ -32,16 +32,15 @@ struct JSONPart {
   var isObject: Bool { bytes.first == UInt8(ascii: "{") }
   var isArray: Bool { bytes.first == UInt8(ascii: "[") }
   var decimal: Double? { bytes.count > 32 ? nil : Double(String(decoding: bytes, as: UTF8.self)) }
-  var unlessNull: JSONPart? { bytes.elementsEqual("null".utf8) ? nil : self }
+  var unlessNull: JSONPart? { bytes.equals("null") ? nil : self }
 
   func wrong(_ why: String) -> OperationError { .badRequest("\(name) \(why)") }
 
   func string() throws(OperationError) -> String {
     guard isString else { throw wrong("must be a string") }
     // The syntax was checked with that of the enclosing value.
-    guard bytes.contains(UInt8(ascii: "\\")) else {
-      return String(
-        decoding: UnsafeRawBufferPointer(rebasing: bytes.dropFirst().dropLast()), as: UTF8.self)
+    if let content = JSONSyntax.content(ofPlainString: bytes) {
+      return String(decoding: content, as: UTF8.self)
     }
     guard case .string(let text)? = try? JSONValue(parsing: bytes) else {
       throw wrong("is not valid Unicode")

@@ -65,7 +65,7 @@ struct StreamFormat {
     case .array: records.write(record, at: offset, to: &body)
     case .lines:
       records.write(record, at: offset, to: &body)
-      body.append("\n")
+      body.append(literal: "\n")
     case .events:
       body.append("id: \(StreamOffset.eventID(before: log.withHistory(offset + 1)))\ndata: ")
       records.write(record, at: offset, to: &body)
@@ -86,7 +86,7 @@ struct StreamFormat {
     } else {
       // CR, LF and CR LF all end a line of SSE. Without "data: " after each, a record could forge events.
       var start = 0
-      for place in body.indices where body[place] == 0x0A || body[place] == 0x0D {
+      while let place = body.firstLineEnd(from: start) {
         event.append(UnsafeRawBufferPointer(rebasing: body[start..<place]))
         start = place + 1
         if body[place] == 0x0D || place == 0 || body[place - 1] != 0x0D { event.append("\ndata: ") }
@@ -125,33 +125,33 @@ struct RecordText {
   func write(
     _ record: RecordView, at offset: UInt64, members: String = "", to line: inout OutputBuffer
   ) {
-    line.append("{")
-    line.append(members)
+    line.append(literal: "{")
+    if !members.isEmpty { line.append(members) }
     writeMembers(record, at: offset, to: &line)
-    line.append("}")
+    line.append(literal: "}")
   }
 
   func writeMembers(_ record: RecordView, at offset: UInt64, to line: inout OutputBuffer) {
-    line.append("\"offset\":")
-    line.append(String(offset))
-    line.append(",\"time\":\"")
-    line.append(CalendarTime.format(record.timestamp))
-    line.append("\",")
+    line.append(literal: "\"offset\":")
+    line.append(decimal: offset)
+    line.append(literal: ",\"time\":\"")
+    line.append(time: record.timestamp)
+    line.append(literal: "\",")
     let others = preferred == .base64 ? Encoding.base64 : .text
     if !record.key.isEmpty {
-      line.append("\"key\":{")
+      line.append(literal: "\"key\":{")
       Self.write(record.key, as: others, to: &line)
-      line.append("},")
+      line.append(literal: "},")
     }
     if record.hasEmptyKey { line.append("\"hasEmptyKey\":true,") }
     if record.hasNullValue { line.append("\"hasNullValue\":true,") }
     for (place, header) in record.headerViews.enumerated() {
-      line.append(place == 0 ? "\"headers\":[{\"name\":" : "{\"name\":")
-      Self.quote(header.name, to: &line)
-      line.append(",")
+      line.append(literal: place == 0 ? "\"headers\":[{\"name\":" : "{\"name\":")
+      line.appendQuoted(header.name, escapesDelete: false)
+      line.append(literal: ",")
       if header.hasNullValue { line.append("\"hasNullValue\":true,") }
       Self.write(header.value, as: others, to: &line)
-      line.append(place == record.headerCount - 1 ? "}]," : "},")
+      line.append(literal: place == record.headerCount - 1 ? "}]," : "},")
     }
     Self.write(record.value, as: preferred, to: &line)
   }
@@ -161,50 +161,40 @@ struct RecordText {
     _ bytes: UnsafeRawBufferPointer, as encoding: Encoding, to line: inout OutputBuffer
   ) {
     if encoding == .json, JSONSyntax.isValid(bytes) {
-      line.append("\"encoding\":\"json\",\"value\":")
-      // In JSON, a line can end only between tokens.
-      copy(bytes, to: &line, where: { $0 == 0x0A || $0 == 0x0D }, as: { _ in " " })
-    } else if encoding != .base64, bytes.allSatisfy({ $0 >= 0x20 || isEscaped($0) }), bytes.isUTF8 {
-      line.append("\"encoding\":\"text\",\"value\":")
-      quote(bytes, to: &line)
-    } else {
-      line.append("\"encoding\":\"base64\",\"value\":\"")
-      line.appendBase64(bytes)
-      line.append("\"")
+      line.append(literal: "\"encoding\":\"json\",\"value\":")
+      return write(json: bytes, to: &line)
     }
-  }
-
-  private static func isEscaped(_ byte: UInt8) -> Bool {
-    byte == 0x22 || byte == 0x5C || byte == 0x0A || byte == 0x0D || byte == 0x09
-  }
-
-  /// - Parameter text: UTF-8.
-  private static func quote(_ text: UnsafeRawBufferPointer, to line: inout OutputBuffer) {
-    line.append("\"")
-    copy(text, to: &line, where: { $0 < 0x20 || $0 == 0x22 || $0 == 0x5C }) {
-      switch $0 {
-      case 0x0A: #"\n"#
-      case 0x0D: #"\r"#
-      case 0x09: #"\t"#
-      case 0x22: #"\""#
-      case 0x5C: #"\\"#
-      default: ($0 < 0x10 ? #"\u000"# : #"\u00"#) + String($0, radix: 16)
-      }
+    if encoding != .base64 {
+      let start: Int = line.count
+      line.append(literal: "\"encoding\":\"text\",\"value\":")
+      if line.appendQuoted(ifText: bytes) { return }
+      line.truncate(to: start)
     }
-    line.append("\"")
+    line.append(literal: "\"encoding\":\"base64\",\"value\":\"")
+    line.appendBase64(bytes)
+    line.append(literal: "\"")
   }
 
-  @inline(__always)
-  private static func copy(
-    _ bytes: UnsafeRawBufferPointer, to line: inout OutputBuffer, where isReplaced: (UInt8) -> Bool,
-    as replacement: (UInt8) -> String
-  ) {
-    var start = 0
-    for place in bytes.indices where isReplaced(bytes[place]) {
-      line.append(UnsafeRawBufferPointer(rebasing: bytes[start..<place]))
-      line.append(replacement(bytes[place]))
+  /// In JSON, a line can end only between tokens, so a space can stand for its end.
+  private static func write(json: UnsafeRawBufferPointer, to line: inout OutputBuffer) {
+    var start: Int = 0
+    while let place = json.firstLineEnd(from: start) {
+      line.append(UnsafeRawBufferPointer(rebasing: json[start..<place]))
+      line.append(literal: " ")
       start = place + 1
     }
-    line.append(UnsafeRawBufferPointer(rebasing: bytes[start...]))
+    line.append(UnsafeRawBufferPointer(rebasing: json[start...]))
+  }
+}
+
+extension UnsafeRawBufferPointer {
+  /// The position of the first CR or LF from `start` on.
+  fileprivate func firstLineEnd(from start: Int) -> Int? {
+    var position: Int = start
+    while let found = firstControl(from: position) {
+      if self[found] == 0x0A || self[found] == 0x0D { return found }
+      position = found + 1
+    }
+    return nil
   }
 }

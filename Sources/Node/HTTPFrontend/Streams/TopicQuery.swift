@@ -54,28 +54,15 @@ struct TopicQuery {
 
 /// Positions in a whole topic as text: base64url without padding (RFC 4648 section 5).
 enum PositionText {
-  static func text(of position: [UInt8]) -> String { swapped(Base64.encode(position)) }
+  static func text(of position: [UInt8]) -> String { Base64.encode(position, alphabet: .urlSafe) }
 
   static func bytes(of text: String) throws(OperationError) -> [UInt8] {
-    guard UInt64(text) == nil, let bytes = Base64.decode(swapped(text)), !bytes.isEmpty else {
+    guard UInt64(text) == nil, let bytes = Base64.decode(text, alphabet: .urlSafe), !bytes.isEmpty
+    else {
       throw .badRequest(
         "with partitions=all, an offset is the Stream-Next-Offset of such a read, or the position of a record"
       )
     }
     return bytes
-  }
-
-  /// Converts between the two alphabets, either way.
-  private static func swapped(_ text: String) -> String {
-    let bytes: [UInt8] = text.utf8.map {
-      switch $0 {
-      case UInt8(ascii: "+"): UInt8(ascii: "-")
-      case UInt8(ascii: "-"): UInt8(ascii: "+")
-      case UInt8(ascii: "/"): UInt8(ascii: "_")
-      case UInt8(ascii: "_"): UInt8(ascii: "/")
-      default: $0
-      }
-    }
-    return String(decoding: bytes, as: UTF8.self)
   }
 }
