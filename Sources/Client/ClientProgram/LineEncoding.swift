@@ -1,4 +1,5 @@
 internal import JSON
+internal import LogAPI
 
 /// Decides what bytes the strings stand for in lines of `produce --frame json` that name no "encoding".
 ///
@@ -13,7 +14,7 @@ package final class LineEncoding {
 
   private let given: Name?
   /// The fields that have had unmistakable base64.
-  private var encoded: Set<String> = []
+  private var encoded: [String] = []
 
   package init(_ given: Name? = nil) { self.given = given }
 
@@ -33,8 +34,21 @@ package final class LineEncoding {
         reason: "\"\(field)\" may be text, and the line names no encoding", isUsage: true,
         hint: "add --encoding text, or --encoding base64")
     }
-    encoded.insert(field)
+    encoded.append(field)
     return bytes
+  }
+
+  /// What the strings of a line stand for unless they name their encoding; nil if `RecordJSON.read` has to decide, or refuses
+  /// the line.
+  func implied(by line: SimpleRecordLine) -> SimpleRecordLine.Encoding? {
+    // Either the key and the value both name their encoding, or neither does.
+    guard line.value.encoding == nil else {
+      return line.key == nil || line.key?.encoding != nil ? .base64 : nil
+    }
+    guard line.value.isString, line.key?.encoding == nil else { return nil }
+    if given == .text { return .text }
+    if given == .base64 || line.isPrinted { return .base64 }
+    return encoded.contains("value") && (line.key == nil || encoded.contains("key")) ? .base64 : nil
   }
 
   /// Whether the string has base64's padding, or is a jumble of both cases that decodes to text.

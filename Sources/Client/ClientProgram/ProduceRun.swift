@@ -21,6 +21,10 @@ package final class ProduceRun {
   private var batchBegan = ContinuousClock.now
   private var nextNumber: UInt64 = 1
   private let encoding: LineEncoding
+  /// Whether the flags make no record a job or an event.
+  private let takesSimpleLines: Bool
+  /// The value and the key of the current line of JSON.
+  private var decoded: OutputBuffer = OutputBuffer(capacity: 0)
   private let defaultKey: [UInt8]
   /// Whether blank lines were left out, so that records and lines have different numbers.
   private var hasSkippedLines: Bool = false
@@ -48,6 +52,7 @@ package final class ProduceRun {
     needsCalls = awaitsEnd
     hasIDs = settings.hasID
     encoding = LineEncoding(settings.encoding)
+    takesSimpleLines = settings.job.isEmpty && !settings.hasID
     defaultKey = settings.key ?? []
     bell = try Bell()
     tally = ProduceTally(keepsAcknowledgements: settings.ackOutput != .none)
@@ -219,7 +224,7 @@ package final class ProduceRun {
       batch.firstNumber = nextNumber
     }
     if settings.framing == .json, !name.isEmpty {
-      try appendJSON(record, of: name, line)
+      if !appendIfSimple(record) { try appendJSON(record, of: name, line) }
     } else {
       let (key, value) = try split(record, at: place(line, of: name))
       if let key {
@@ -231,6 +236,22 @@ package final class ProduceRun {
       }
     }
     nextNumber += 1
+  }
+
+  /// Returns false, and appends nothing, unless the text is a `SimpleRecordLine`.
+  private func appendIfSimple(_ text: UnsafeRawBufferPointer) -> Bool {
+    guard takesSimpleLines, let line = SimpleRecordLine(text),
+      let implied = encoding.implied(by: line)
+    else { return false }
+    return line.withRecord(implying: implied, in: &decoded) { record in
+      defaultKey.withUnsafeBytes { defaultKey in
+        batch.append(
+          value: record.value, key: record.key.isEmpty ? defaultKey : record.key,
+          timestamp: record.timestamp == 0 ? settings.timestamp : record.timestamp, headers: headers
+        )
+      }
+      lacksIDs = true
+    }
   }
 
   private func appendJSON(

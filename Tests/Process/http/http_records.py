@@ -7,6 +7,7 @@
 
 import gzip
 import json
+import random
 import sys
 
 from harness import checks, servers
@@ -46,6 +47,37 @@ def each_line_is_a_record_in_any_log(node):
     true(b"2020-01-02T03:04:05" in view, "the record has its own time")
     ask(node, "POST", f"records/{copy.name}", gzip.compress(view), headers={"content-encoding": "gzip"})
     equal(copy.get("view=ndjson").body, view, "the copy")
+
+
+def random_members(chance):
+    """Those of a line that is often valid. Each member has its odds, its usual value, and other values."""
+    return {name: chance.choice([usual, chance.choice(others)]) for name, odds, usual, *others in [
+        ("value", 0.95, "dg==", "", "é", "a-_b", 'a"b', [1, {}], None, "d"),
+        ("key", 0.4, "aw==", {"encoding": "text", "value": "k"}, {"value": [2], "encoding": "json"}, {"value": "k"}, 7, None),
+        ("encoding", 0.4, "base64", "text", "json", "hex", None), ("offset", 0.4, 7, None), ("term", 0.3, 1, None),
+        ("time", 0.2, "2020-01-31T12:00:00.5Z", "1970-01-01", None), ("timestamp", 0.2, "2020-01-31T12:00:00+01:00", 17),
+    ] if chance.random() < odds}
+
+
+@check
+def a_simple_line_means_the_same_with_an_empty_list_of_headers(node):
+    """Headers lead a line to the general reader. So does the first string without an encoding in a request."""
+    chance, logs = random.Random(1), [Stream(node).having(), Stream(node).having()]
+    connection = logs[0].begin("offset=now")
+    connection.getresponse().read()
+
+    def post(log, members):
+        first = '{"value": "first", "time": "2020-01-01T00:00:00Z"}\n'
+        connection.request("POST", f"/v1/records/{log.name}", (first + json.dumps(members, ensure_ascii=False)).encode())
+        answer = json.load(connection.getresponse())
+        return answer.get("offset"), answer.get("detail")
+    for members in (random_members(chance) for _ in range(150)):
+        equal(post(logs[0], members), post(logs[1], {**members, "headers": []}), f"the answer to {members}")
+    connection.close()
+    simple, general = ([{**record, "time": record["time"].startswith("2020") and record["time"]}
+                        for record in log.get("view=records").json()] for log in logs)
+    equal(simple, general)
+    true(len(simple) > 80, f"only {len(simple)} records were valid")
 
 
 @check

@@ -1,4 +1,5 @@
 import GRPCWire
+import Glibc
 import JSON
 import LogAPI
 import LogOperations
@@ -20,16 +21,21 @@ enum RecordLines {
   {
     var bareString: Int?
     var records = CheckedRecords(core.validator)
-    let lineEnd: UInt8 = body.contains(0x0A) ? 0x0A : 0x0D
+    records.reserve(bytes: body.count)
+    var decoded: OutputBuffer = OutputBuffer(capacity: 0)
+    let lineEnd: UInt8 = body[...].prefix(before: 0x0A).count < body.count ? 0x0A : 0x0D
     var (rest, number) = (body[...], 0)
     while !rest.isEmpty {
-      var line = rest.prefix { $0 != lineEnd }
+      var line = rest.prefix(before: lineEnd)
       (rest, number) = (rest.dropFirst(line.count + 1), number + 1)
       // Files that were joined have one at the start of each.
       if line.starts(with: byteOrderMark) { line = line.dropFirst(byteOrderMark.count) }
       if line.allSatisfy({ $0 == 0x20 || $0 == 0x09 || $0 == 0x0D }) { continue }
-      do {
+      do throws(OperationError) {
         let text = JSONPart(bytes: UnsafeRawBufferPointer(rebasing: line), name: "the line")
+        if try addIfSimple(text.bytes, to: &records, &decoded, mayBeBare: bareString != nil) {
+          continue
+        }
         var members: JSONMembers = try members(of: text)
         if !isCopy(members) { try checkPlace(in: members, is: log) }
         let ofJob: [Header] = try takeJobHeaders(from: &members)
@@ -50,6 +56,22 @@ enum RecordLines {
         "the body is empty: send a line such as {\"value\": \"text\"} for each record")
     }
     return (records, bareString)
+  }
+
+  /// Returns false, and adds nothing, unless the text is a `SimpleRecordLine`.
+  ///
+  /// - Parameter mayBeBare: whether to take a string without an encoding. The first one has to be found by `isBareString`.
+  private static func addIfSimple(
+    _ text: UnsafeRawBufferPointer, to records: inout CheckedRecords, _ decoded: inout OutputBuffer,
+    mayBeBare: Bool
+  ) throws(OperationError) -> Bool {
+    guard let line = SimpleRecordLine(text),
+      mayBeBare || line.isPrinted || line.value.encoding != nil || !line.value.isString,
+      line.value.isString || !line.isPrinted
+    else { return false }
+    return try line.withRecord(implying: line.isPrinted ? .base64 : .text, in: &decoded) {
+      record throws(OperationError) in try records.add(record)
+    }
   }
 
   /// Whether a reader has printed the record. Then its members "log", "partition" and "offset" say where it was read.
@@ -186,6 +208,16 @@ enum RecordLines {
       return bytes
     default: throw .badRequest("\"encoding\" must be json, text or base64")
     }
+  }
+}
+
+extension Slice<UnsafeRawBufferPointer> {
+  /// The bytes before the first `byte`; all if there is none.
+  fileprivate func prefix(before byte: UInt8) -> Self {
+    guard let start = UnsafeRawBufferPointer(rebasing: self).baseAddress,
+      let found = memchr(start, Int32(byte), count)
+    else { return self }
+    return prefix(UnsafeRawPointer(found) - start)
   }
 }
 

@@ -44,30 +44,47 @@ package struct CheckedRecords: Sendable {
   package var count: Int { entries.count }
 
   package mutating func add(_ record: Record) throws(OperationError) {
-    if let refusal = validator.refusal(ofCount: count + 1) { throw refusal }
     // Headers are stored as the fields of a record that has nothing else.
     var headers = Record()
     headers.headers = record.headers
     for (place, header) in record.headers.enumerated() where header.hasNullValue {
       headers.headers[place].hasNullValue = header.value.isEmpty
     }
-    let entry = Entry(
-      value: copy(record.value), key: copy(record.key),
-      headers: copy(record.headers.isEmpty ? [] : headers.serialized()),
-      headerCount: record.headers.count, timestamp: record.timestampUnixNano, type: record.type,
-      crc32c: record.crc32c, hasEmptyKey: record.hasEmptyKey, hasNullValue: record.hasNullValue)
+    try add(
+      Entry(
+        value: copy(record.value), key: copy(record.key),
+        headers: copy(record.headers.isEmpty ? [] : headers.serialized()),
+        headerCount: record.headers.count, timestamp: record.timestampUnixNano, type: record.type,
+        crc32c: record.crc32c, hasEmptyKey: record.hasEmptyKey, hasNullValue: record.hasNullValue))
+    hasID = hasID || record.headers.contains { $0.name.lowercased() == "distlog-id" }
+  }
+
+  /// Adds a record that has no headers.
+  package mutating func add(_ record: RecordView) throws(OperationError) {
+    precondition(record.headerCount == 0, "the record has \(record.headerCount) headers")
+    try add(
+      Entry(
+        value: copy(record.value), key: copy(record.key), headers: 0..<0, headerCount: 0,
+        timestamp: record.timestamp, type: record.type, crc32c: record.crc32c,
+        hasEmptyKey: record.hasEmptyKey, hasNullValue: record.hasNullValue))
+  }
+
+  /// Makes room for records with so many bytes in all.
+  package mutating func reserve(bytes count: Int) { bytes.reserveCapacity(count) }
+
+  private mutating func add(_ entry: Entry) throws(OperationError) {
+    if let refusal = validator.refusal(ofCount: count + 1) { throw refusal }
     if let refusal = bytes.withUnsafeBytes({ validator.refusal(of: entry.view(in: $0), at: nil) }) {
       throw refusal
     }
     entries.append(entry)
-    hasID = hasID || record.headers.contains { $0.name.lowercased() == "distlog-id" }
   }
 
   func withViews<Value>(_ body: ([RecordView]) -> Value) -> Value {
     bytes.withUnsafeBytes { bytes in body(entries.map { $0.view(in: bytes) }) }
   }
 
-  private mutating func copy(_ part: [UInt8]) -> Range<Int> {
+  private mutating func copy(_ part: some Collection<UInt8>) -> Range<Int> {
     bytes += part
     return bytes.count - part.count..<bytes.count
   }
