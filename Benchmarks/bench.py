@@ -50,6 +50,7 @@ BENCHMARKS: dict[str, Benchmark] = {
     "logs": Benchmark("100,000 named logs", "drivers/logs.sh"),
     "bursts": Benchmark("bursts of writes to 90,000 logs", "loads/measure_bursts.py"),
     "streams": Benchmark("the HTTP port", "loads/measure_streams.py"),
+    "text": Benchmark("JSON and base64 on the command line and over HTTP", "loads/text_rows.py", folders={"OLD": "--old"}),
     "connections": Benchmark("10,000 idle connections", "loads/measure_connections.py"),
     "turns": Benchmark("the wait of a writer beside costly requests", "loads/measure_turns.py"),
     "forwarding": Benchmark("a write at a follower, beside one at the leader", "loads/measure_forwarding.py"),
