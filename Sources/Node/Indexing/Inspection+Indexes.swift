@@ -20,23 +20,18 @@ extension Inspection {
 extension IndexFile {
   /// Verifies the checksums, and that the rows are those which the summary promises.
   fileprivate func check() throws(CommitLogError) {
-    var (last, count, isSound): (RowKey?, UInt64, Bool) = (nil, 0, true)
+    var count: UInt64 = 0
     for page in 0..<pageCount {
-      var expected: RowKey? = summary.firstKeys[page]
       do throws(Failure) {
-        _ = try read(page..<page + 1, reach: .disk) { row in
-          let isNext: Bool = last.map { $0 < row.key } ?? true
-          let fits: Bool = expected.take() ?? row.key == row.key && offsets.contains(row.offset)
-          (last, count, isSound) = (row.key, count + 1, isSound && isNext && fits)
-        }
+        _ = try read(page..<page + 1, reach: .disk) { _ in count += 1 }
       } catch {
         throw error.error
       }
     }
-    guard isSound, count == summary.rows else {
+    guard count == summary.rows else {
       throw .corrupt(
         file: name.text, position: 0, offset: offsets.lowerBound,
-        what: "the rows of an index file are not in order")
+        what: "an index file lacks rows")
     }
   }
 }

@@ -10,10 +10,14 @@ package struct RecordAddress: Sendable, Equatable {
   package var inPart: UInt32 = 0
   /// 0 if only the entry is known: its part lacks removed records, or is a batch.
   package var length: UInt32 = 0
-  /// CRC-32C of the record, which includes its offset.
+  /// CRC-32C of the record. It begins with the offset, so that the address fits no other one.
   package var checksum: UInt32 = 0
 
   package init(entry: UInt64) { self.entry = entry }
+
+  static func checksum(of field: UnsafeRawBufferPointer, at offset: UInt64) -> UInt32 {
+    CRC32C.checksum(field, continuing: UInt32(truncatingIfNeeded: offset))
+  }
 }
 
 extension LogReader {
@@ -39,7 +43,7 @@ extension LogReader {
         if isInFrame {
           address.position = UInt32(clamping: source.position + UInt64(skipped))
           (address.inPart, address.length) = (UInt32(skipped), UInt32(record.field.count))
-          address.checksum = CRC32C.checksum(record.field)
+          address.checksum = RecordAddress.checksum(of: record.field, at: record.offset)
           skipped += record.field.count
         }
         body(record, address)
@@ -57,7 +61,7 @@ extension LogReader {
     guard !log.removed.contains(offset) else { return .atEnd }
     let view: LogView<D.File> = engine.currentView
     if let field = try? load(offset, at: address, of: log.log, view, reach: min(reach, self.reach)),
-      CRC32C.checksum(field) == address.checksum
+      RecordAddress.checksum(of: field, at: offset) == address.checksum
     {
       StoredRecords(RecordRun(field, offset..<offset + 1)).forEach(body)
       return .run

@@ -48,11 +48,8 @@ final class IndexFile<D: Disk>: Sendable {
       if count != bytes.count, reach == .memory { return false }
       for page in pages {
         let first: Int = (page - pages.lowerBound) * IndexPage.size
-        guard count == bytes.count,
-          IndexPage.decode(
-            UnsafeRawBufferPointer(rebasing: bytes[first..<first + IndexPage.size]),
-            seed: name.seed(ofPage: page), only: hash, body)
-        else {
+        let content = UnsafeRawBufferPointer(rebasing: bytes[first..<first + IndexPage.size])
+        guard count == bytes.count, decode(content, page: page, only: hash, body) else {
           throw .corrupt(
             file: folder.path(of: name), position: start + UInt64(first),
             offset: offsets.lowerBound, what: "a page of an index file is damaged")
@@ -62,6 +59,23 @@ final class IndexFile<D: Disk>: Sendable {
     } catch {
       throw Failure(file: self, error: error)
     }
+  }
+
+  /// Returns false if the page is damaged. If all rows are wanted, they must also be in the order that the summary promises,
+  /// because a merge relies on it.
+  private func decode(
+    _ bytes: UnsafeRawBufferPointer, page: Int, only hash: UInt64?, _ body: (IndexRow) -> Void
+  ) -> Bool {
+    let seed: UInt32 = name.seed(ofPage: page)
+    guard hash == nil else { return IndexPage.decode(bytes, seed: seed, only: hash, body) }
+    var (last, isSorted): (RowKey?, Bool) = (nil, true)
+    let isWhole: Bool = IndexPage.decode(bytes, seed: seed, only: nil) { row in
+      let isNext: Bool = last.map { $0 < row.key } ?? (row.key == summary.firstKeys[page])
+      (last, isSorted) = (row.key, isSorted && isNext && offsets.contains(row.offset))
+      body(row)
+    }
+    guard isWhole, isSorted, let last else { return false }
+    return page + 1 == pageCount || last < summary.firstKeys[page + 1]
   }
 
   /// The pages that may have rows with this hash and one of these offsets.

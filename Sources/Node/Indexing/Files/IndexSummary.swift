@@ -69,9 +69,10 @@ extension IndexSummary {
     var numbers: [UInt64] = []
     for _ in 0..<9 { numbers.append(try reader.fixed64()) }
     let sum: UInt32 = CRC32C.checksum(UnsafeRawBufferPointer(rebasing: bytes.dropLast(4)))
-    guard try reader.fixed32() == sum, numbers[0] == magic, numbers[5] < numbers[6] else {
-      return nil
-    }
+    guard try reader.fixed32() == sum, numbers[0] == magic, numbers[5] < numbers[6],
+      numbers[7] <= pages * IndexPage.size, numbers[8] <= numbers[6] - numbers[5],
+      zip(keys, keys.dropFirst()).allSatisfy(<)
+    else { return nil }
     return IndexSummary(
       log: numbers[1], history: numbers[2],
       hasher: TermHasher(secret: UniqueID(high: numbers[3], low: numbers[4])),
