@@ -244,8 +244,9 @@ let tests: [Target] = [
   testSupport("TestSupport", uses: "CommitLog", "Replication"),
   testSupport(
     "FuzzTargets",
-    uses: "Protobuf", "TextFormats", "GRPCWire", "AccessControl", "JSON", "ProtobufJSON",
-    "KafkaWire", "LogAPI", "CommitLog", "AccessTokens", "Passwords", "HTTP2", "KafkaRecords", "S3"),
+    uses: "Protobuf", "TextFormats", "GRPCWire", "AccessControl", "JSON", "ProtobufJSON", "Terms",
+    "KafkaWire", "ClusterProtocol", "LogAPI", "CommitLog", "AccessTokens", "Passwords", "HTTP2",
+    "KafkaRecords", "S3", "LogState", "Indexing"),
   testSupport(
     "LocalServer",
     uses: "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Replication", "Coordinators",

@@ -12,6 +12,8 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
   case frame
   /// Index, meta and identity files, next to valid stores.
   case index
+  /// A file of a log's index of keys and tags, which is searched and merged.
+  case terms
   /// A backup, which is inspected and restored.
   case image
   /// Access rules, and decisions based on them.
@@ -39,6 +41,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
     case .http2Client: try HTTP2Fuzz.run(FuzzInput(input), as: .client)
     case .frame: try FrameFuzz.run(FuzzInput(input))
     case .index: try IndexFuzz.run(FuzzInput(input))
+    case .terms: try TermsFuzz.run(FuzzInput(input))
     case .image: try ImageFuzz.run(FuzzInput(input))
     case .policy: try PolicyFuzz.run(FuzzInput(input))
     case .token: try TokenFuzz.run(FuzzInput(input))
@@ -59,6 +62,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
     case .http2Client: HTTP2Fuzz.seeds(as: .client)
     case .frame: FrameFuzz.seeds
     case .index: IndexFuzz.seeds
+    case .terms: TermsFuzz.seeds
     case .image: ImageFuzz.seeds
     case .policy: PolicyFuzz.seeds
     case .token: TokenFuzz.seeds
@@ -74,7 +78,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
   package var maxInputBytes: Int {
     switch self {
     case .wire, .framing, .policy, .token, .kafkaRequest, .kafkaBatch, .messageJSON, .s3XML: 4096
-    case .http2Server, .http2Client, .frame, .image, .scram: 8192
+    case .http2Server, .http2Client, .frame, .terms, .image, .scram: 8192
     case .index: 12_288
     }
   }

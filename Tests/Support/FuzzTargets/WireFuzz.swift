@@ -15,6 +15,7 @@ enum WireFuzz {
     StatusDetails.self, AnyMessage.self, DurationMessage.self, ErrorInfo.self, RetryInfo.self,
     BadRequest.self, BadRequest.FieldViolation.self, LocalizedMessage.self,
     ProduceAllRequest.self, ProduceAllResponse.self, CreateLogRequest.self, Guard.self,
+    EraseRequest.self, EraseResponse.self, ListErasuresResponse.self,
   ]
 
   static func run(_ input: FuzzInput) throws(FuzzFinding) {
