@@ -48,7 +48,10 @@ struct RowCollector {
   }
 
   mutating func add(_ row: IndexRow) {
-    if offsets.contains(row.offset) { rows.append(row) }
+    guard offsets.contains(row.offset) else { return }
+    // Otherwise a short history would move its rows five times.
+    if rows.isEmpty { rows.reserveCapacity(32) }
+    rows.append(row)
   }
 
   /// Call after each batch of rows.
@@ -57,6 +60,7 @@ struct RowCollector {
   }
 
   mutating func settle() {
+    guard !rows.isEmpty else { return }
     rows.sort { [isBackward] in isBackward ? $0.offset > $1.offset : $0.offset < $1.offset }
     var count: Int = 0
     for place in rows.indices where count < limit {

@@ -125,6 +125,7 @@ package struct TermSearch: Sendable {
   ) throws(CommitLogError) {
     var (cursor, bytes): (LogCursor, Int) = (LogCursor(nextOffset: 0), 0)
     let (most, decodedBefore): (StepSize, Int) = (StepSize(reach), reader.decodedBytes)
+    matches.reserveCapacity(min(found.rows.count, maxRecords))
     for row in found.rows {
       guard bytes < most.bytes, reader.decodedBytes - decodedBefore < most.decodedBytes else {
         return

@@ -5,8 +5,8 @@ struct SortedEncoder: PackEncoder {
   private static let manyPieces: Int = 32 << 10
   private static let maxBlockPieces: Int = 512
   private static let sharedBlockBytes: Int = 6 << 10
-  /// A history decompresses a frame for each of its records. With half as much, JSON would take a fifth more space.
-  private static let indexedFrameBytes: Int = 4 << 10
+  /// A history decompresses a frame for each of its records. Smaller ones save little time, and take much more space.
+  private static let indexedFrameBytes: Int = 3 << 10
 
   private let codec: (any BlockCodec)?
   private let sectionBytes: Int
