@@ -2,6 +2,7 @@ package import ReplicaAccess
 import Replication
 import NIOCore
 import Raft
+import Serving
 
 /// Lets the operations of one event loop wait until this server is up to date. Confined to that event loop.
 final class ReadBarrier {
@@ -21,7 +22,7 @@ final class ReadBarrier {
   /// before `catchUp` was called. If no leader could be asked, passes an error to `done`. All reads of one event loop
   /// iteration share one request to the leader.
   func catchUp(_ done: @escaping (OperationError?) -> Void) {
-    if linearizableReads.isEmpty { eventLoop.assumeIsolated().execute { self.catchUp() } }
+    if linearizableReads.isEmpty { TickQueue.of(eventLoop).add { self.catchUp() } }
     linearizableReads.append(done)
   }
 
@@ -29,9 +30,14 @@ final class ReadBarrier {
     let reads = UncheckedBox(linearizableReads)
     linearizableReads = []
     runner.linearizableEnd { [runner, eventLoop] end in
-      eventLoop.execute {
+      let answer: @Sendable () -> Void = {
         let error: OperationError? = end == nil ? runner.readRefusal : nil
         for done in reads.value { done(error) }
+      }
+      if eventLoop.inEventLoop {
+        TickQueue.of(eventLoop).add(answer)
+      } else {
+        eventLoop.execute(answer)
       }
     }
   }
