@@ -14,6 +14,9 @@ package protocol CallAuthorization: AnyObject {
   /// allow it for all. It does not check who the caller is, and may be called on any thread.
   func permittedObjects(of path: String) -> @Sendable (_ object: String) -> Bool
 
+  /// The same for one object, on the call's event loop.
+  func permits(_ path: String, on object: String) -> Bool
+
   /// What the current rules allow for the method at `path`. Later rules do not change the result.
   func rights(of path: String) -> ObjectRights
 
@@ -22,6 +25,10 @@ package protocol CallAuthorization: AnyObject {
 }
 
 extension CallAuthorization {
+  package func permits(_ path: String, on object: String) -> Bool {
+    permittedObjects(of: path)(object)
+  }
+
   package func explaining(_ denial: Status) -> Status { denial }
 }
 

@@ -26,6 +26,8 @@ final class CallerRights: CallAuthorization {
 
   /// The last log for which an action was allowed, and the version of the rules then.
   private var lastAllowed: (log: String, bits: UInt32, generation: Int)?
+  /// The same for `permits`, which each guarded write asks beside that.
+  private var lastPermitted: (path: String, object: String, generation: Int)?
 
   /// What the rules say about actions, as one bit each: that of their position in `Action.allCases`.
   private struct Decisions {
@@ -153,6 +155,19 @@ final class CallerRights: CallAuthorization {
     return { [gate, subject] log in action.map { gate.permits(subject, $0, on: log) } ?? true }
   }
 
+  func permits(_ path: String, on object: String) -> Bool {
+    // Read first: if the rules are replaced meanwhile, the next call evaluates them again.
+    let generation: Int = gate.generation
+    if let last = lastPermitted, last.generation == generation, last.path == path,
+      last.object.isExactly(object)
+    {
+      return true
+    }
+    guard permittedObjects(of: path)(object) else { return false }
+    lastPermitted = (path, object, generation)
+    return true
+  }
+
   func rights(of path: String) -> ObjectRights {
     guard let actions = LogMethod(path: path).flatMap({ RequiredAction(of: $0) })?.actions
     else { return .all }
@@ -182,7 +197,7 @@ struct RequiredAction {
   /// The bits of these actions.
   let bits: UInt32
 
-  /// By the number of the method. Each guarded write looks one up.
+  /// By the number of the method.
   private static let all: [RequiredAction?] = LogMethod.allCases.map { RequiredAction(parsing: $0) }
 
   /// Returns nil if every caller may call the method.

@@ -15,7 +15,7 @@ extension ServerCall: AppendRights {
   func refusal(ofGuardsIn request: ProduceRequestView) -> OperationError? {
     guard request.hasGuards, let authorization,
       let log = try? LogName.produced(to: request.log, with: request.partitioner),
-      !authorization.permittedObjects(of: "/log.v1.Log/Consume")(log)
+      !authorization.permits("/log.v1.Log/Consume", on: log)
     else { return nil }
     return .aclDenied(subject: subject, action: "consume", object: log)
   }

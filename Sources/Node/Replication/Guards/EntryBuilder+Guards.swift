@@ -6,13 +6,20 @@ import Terms
 
 /// The leader's part of guards and ids, which `WriteCheck` explains.
 extension EntryBuilder {
-  /// A request with a verdict, and its log as of the entries so far.
-  private struct Checked {
+  /// A request with a verdict, and its log as of the entries so far. A class, because each check would copy its arrays.
+  private final class Checked {
     let name: String
     let verdict: Verdict
     let id: UInt64
     let offsets: Range<UInt64>
     let removed: DeletionVector
+
+    init(
+      _ name: String, _ verdict: Verdict, in offsets: Range<UInt64>, without removed: DeletionVector
+    ) {
+      (self.name, self.verdict, id) = (name, verdict, verdict.log)
+      (self.offsets, self.removed) = (offsets, removed)
+    }
 
     func refusal(_ kind: GuardRefusal.Kind, _ numbers: [UInt64] = []) -> GuardRefusal {
       GuardRefusal(kind, of: name, numbers)
@@ -89,8 +96,7 @@ extension EntryBuilder {
       guard verdict.log == log.id, verdict.history == history else { return outdated(name) }
       let offsets: Range<UInt64> = log.offsets.lowerBound..<nextOffset(of: log.id)
       guard verdict.end <= offsets.upperBound else { return outdated(name) }
-      checked.append(
-        Checked(name: name, verdict: verdict, id: log.id, offsets: offsets, removed: log.removed))
+      checked.append(Checked(name, verdict, in: offsets, without: log.removed))
     }
     return nil
   }

@@ -59,7 +59,7 @@ package struct VerdictSearch: Sendable {
     for written in batch.atomicRequests {
       let guards: [WriteCheck.Guard] = written.check?.guards ?? []
       var request: Request = Request(count: written.records.count, verdict: Verdict())
-      request.verdict.guards = guards.map(\.origin)
+      request.verdict.guards = written.check?.verdict.guards ?? []
       defer { requests.append(request) }
       guard let named = written.log.flatMap({ logs[$0] }), named.isIndexed else { continue }
       let offsets: Range<UInt64> = named.offsets
@@ -73,15 +73,13 @@ package struct VerdictSearch: Sendable {
         search.maxRecords = Self.idsPerTask
         tasks.append(Task(request: requests.count, isForIDs: true, search: search))
       }
+      if !Mutant.idsIgnoreRecentTerms.isOn { Self.watch(ids, in: &request.verdict) }
       for each in guards {
+        Self.watch(each.terms.terms, in: &request.verdict)
         let after: Range<UInt64> = (each.origin.offset..<UInt64.max).clamped(to: offsets)
         var search: TermSearch = TermSearch(each.terms, in: after)
         search.maxRecords = 1
         guardTasks.append(Task(request: requests.count, isForIDs: false, search: search))
-      }
-      let watched: [RecordTerm] = Mutant.idsIgnoreRecentTerms.isOn ? [] : ids
-      request.verdict.hashes = (watched + guards.flatMap(\.terms.terms)).map { term in
-        term.bytes.withUnsafeBytes { RecentTerms.hash(term.kind, $0) }
       }
     }
     if requests.contains(where: { !$0.ids.isEmpty }),
@@ -90,10 +88,19 @@ package struct VerdictSearch: Sendable {
       companions = CompanionSearch(batch.atomicRequests, in: logs)
     }
     let isFlawed: Bool = requests.contains { $0.verdict.finding == .repeatedID }
-    tasks = isFlawed ? [] : guardTasks.reversed() + tasks
+    guardTasks.reverse()
+    tasks = isFlawed ? [] : tasks.isEmpty ? guardTasks : guardTasks + tasks
     if Mutant.guardsBeforeIDs.isOn { tasks.reverse() }
   }
 
+  /// Has the leader look for these terms among the records after the verdict's end.
+  private static func watch(_ terms: [RecordTerm], in verdict: inout Verdict) {
+    for term in terms {
+      verdict.hashes.append(term.bytes.withUnsafeBytes { RecentTerms.hash(term.kind, $0) })
+    }
+  }
+
+  @_specialize(where D == LinuxDisk)
   package mutating func step<D: Disk>(
     _ indexes: TermIndexes<D>, _ reader: LogReader<D>, reach: Reach
   ) throws(CommitLogError) -> Progress {

@@ -355,7 +355,8 @@ package final class AppendBatch: @unchecked Sendable {
     runs.removeAll(keepingCapacity: runs.capacity <= 64 << 10)
     if !conditions.isEmpty {
       conditions.removeAll(keepingCapacity: conditions.capacity <= 64 << 10)
-      if !checks.isEmpty { (checks, checkBytes) = ([], 0) }
+      checks.removeAll(keepingCapacity: checks.capacity <= 64)
+      checkBytes = 0
     }
     if !logs.isEmpty { logs.removeAll(keepingCapacity: logs.capacity <= 64 << 10) }
     if !streams.isEmpty { streams = [] }
