@@ -1,3 +1,4 @@
+import Replication
 import LogOperations
 import NIOCore
 import RPC

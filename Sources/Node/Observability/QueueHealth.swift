@@ -6,11 +6,13 @@ import Metrics
 
 /// The metrics and the alarms of queues. Only the leader has them.
 package enum QueueHealth {
-  /// Maximum number of queues with metrics: each is ten time series in the monitoring system.
+  /// Maximum number of queues with metrics of their own: each is ten time series in the monitoring system.
   private static let maxSeries: Int = 1_000
 
   package static func metrics(_ all: [QueueSummary]) -> String {
-    guard case let queues = all.prefix(maxSeries).map(\.info), !queues.isEmpty else { return "" }
+    guard !all.isEmpty else { return "" }
+    var queues: [QueueInfo] = all.prefix(maxSeries).map(\.info)
+    if all.count > maxSeries { queues.append(total(of: all[maxSeries...])) }
     var text = MetricsText()
     func write(_ name: String, _ help: String, _ value: (QueueInfo) -> UInt64) {
       text.begin(name, name.hasSuffix("_total") ? .counter : .gauge, help)
@@ -38,6 +40,25 @@ package enum QueueHealth {
     write("distlog_queue_duplicates_total", "Jobs dropped because of their id.", \.duplicates)
     writeSkippedTimes(of: all, to: &text)
     return text.text
+  }
+
+  /// Stands for several queues, so that alerts cover them. No queue can have its name. It is never paused, since that would
+  /// silence the alerts of the others.
+  private static func total(of queues: ArraySlice<QueueSummary>) -> QueueInfo {
+    var total = QueueInfo()
+    total.name = "(other)"
+    for queue in queues.lazy.map(\.info) {
+      total.ready += queue.ready
+      total.delayed += queue.delayed
+      total.running += queue.running
+      total.dead += queue.dead
+      total.workers += queue.workers
+      total.handled += queue.handled
+      total.failures += queue.failures
+      total.duplicates += queue.duplicates
+      total.oldestReadyMs = max(total.oldestReadyMs, queue.oldestReadyMs)
+    }
+    return total
   }
 
   /// Of more than `maxSeries` schedules, those that have skipped most.

@@ -419,6 +419,7 @@ def lists_and_metrics_have_the_counts(cluster):
     queue.add(b"a", b"b", record(b"c", delay="1h", id="c"), record(b"c", id="c"))
     worker = queue.worker()
     worker.take([rejected(worker.take()[0])])
+    equal(queue.counts(), {"delayed": 1, "running": 1, "dead": 1})
     for name in "list-b", "list-a", "list-c":
         connectcalls.Caller(queue.node()).call("Queues/CreateQueue", {"queue": name})
     queue.client().create("list-log")

@@ -13,6 +13,7 @@ import sys
 
 from harness import checks, clusters, servers
 from harness.checks import HANG, equal, within
+from harness.clients import web
 from harness.clients.stubs import log_pb2 as pb
 from harness.security.passwords import reason
 from harness.workers.queueworkers import Queue, done, record, values
@@ -22,7 +23,7 @@ BATCH = 10_000
 
 
 def started(workspace):
-    return clusters.Cluster(workspace, 1, 1).start().await_followers()
+    return clusters.Cluster(workspace, 1, 1, flags=["--listen-http", "127.0.0.1:0"]).start().await_followers()
 
 
 def await_alarm(cluster, kind):
@@ -85,6 +86,10 @@ def beyond_ten_thousand_queues_a_creation_is_refused_until_one_is_deleted(worksp
         equal(collections.Counter(pool.map(create, range(10_009))), {None: 9_999, "TOO_MANY_LOGS": 10})
     cluster.client("queue", "create", "last", code=75, says="10000 queues, which is the limit")
     queue.add(b"job")
+    node = cluster.leader()
+    metrics = web.ask(web.port(node), path="/metrics", tls=web.context(workspace.certificate("root"))).body.decode()
+    ready = [line for line in metrics.splitlines() if line.startswith("distlog_queue_jobs") and 'state="ready"' in line]
+    equal((len(ready), ready[-1]), (1_001, 'distlog_queue_jobs{queue="(other)",state="ready"} 1'))
     equal(values(queue.worker().take()), [b"job"])
     cluster.client("queue", "delete", "many-0", "--yes")
     equal([create("new"), create("newer")], [None, "TOO_MANY_LOGS"])

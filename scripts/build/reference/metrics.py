@@ -32,6 +32,7 @@ The deletion vectors count towards [`limits.deletionVectorBytes`](../limits.md#k
 - `distlog_transaction_open_seconds` names the ten oldest [open transactions](../operations.md#a-transaction-stays-open),
   from an age of 60 s on."""),
     "Queues": ("queue_ schedule_", "Only the leader reports these, for the first 1,000 [queues](../queues.md) by name. "
+               "The rest share the label `(other)`, which is never paused. "
                "The `state` of a job is `ready`, `delayed`, `running` or `dead`."),
     "Replication": ("raft_ slow_", "The `cause` of a slow server is `disk` or `link`."),
     "The bucket": ("bucket_", "These exist only with a [bucket](../bucket.md). An idle cluster makes no new restore point. "

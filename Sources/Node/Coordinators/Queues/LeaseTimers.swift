@@ -25,7 +25,7 @@ struct LeaseTimers {
   private(set) var due: Instant = .never
   private var nextSweep: Instant = .zero
 
-  var isEmpty: Bool { timers.isEmpty }
+  var hasIdleWorkers: Bool { timers.values.contains { $0.lease == nil } }
 
   /// Starts the timer of a worker that has changed.
   mutating func follow(

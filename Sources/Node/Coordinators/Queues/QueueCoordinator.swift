@@ -10,9 +10,8 @@ import Replication
 ///
 /// A waiting request may have stored its results before it is refused because the leader changes. Repeating it is always safe.
 final class QueueCoordinator: Coordinator {
-  /// A queue with timers gets a write at least so often, in nanoseconds, which notices a change of the clock. If one is late
-  /// by as much, this server has stood still, and workers could not reach it.
-  private static let maxInterval: UInt64 = 1_000_000_000
+  /// A queue whose work is held back gets a write at least so often, in nanoseconds.
+  private static let maxInterval: UInt64 = QueueWatch.interval
   /// How long a command waits for scans. Counts are then answered as far as they are known.
   private static let patience: (counts: UInt64, others: UInt64) = (500_000_000, 3_000_000_000)
 
@@ -22,8 +21,9 @@ final class QueueCoordinator: Coordinator {
   private var timing = WorkerTiming()
   /// Whether `queues` has all queues.
   private var isStarted: Bool = false
-  /// No queue is due earlier.
-  private var queuesDue: Instant = .never
+  /// The ids of the queues, by `ServedQueue.due`.
+  private var agenda: DueQueue<UInt64> = .init()
+  private var watch: QueueWatch = .init()
   /// Of all timetables, and when to compare it with the clock again.
   private var timer: ScheduleTimer = .init()
   private var timerDue: Instant = .never
@@ -39,7 +39,7 @@ final class QueueCoordinator: Coordinator {
     self.zones = ZoneCache(zones)
   }
 
-  var due: Instant { min(queuesDue, timerDue) }
+  var due: Instant { min(Instant(nanoseconds: agenda.next ?? .max), timerDue, watch.due) }
   var gathersUntil: Instant { timing.nextWrite(requests: requests.count) }
   var hasRequests: Bool { !requests.isEmpty }
   var nextBytes: UInt64 { requests.nextBytes }
@@ -51,6 +51,10 @@ final class QueueCoordinator: Coordinator {
   func begin(_ request: QueueRequest, id: UInt64, on host: any CoordinatorHost)
     throws(CommandRefusal)
   {
+    if case .sample(let ids) = request.action {
+      let outcome: QueueOutcome = .samples(ids.map { sample(of: $0, on: host) })
+      return host.emit(.resolved(id: id, .coordinated(CoordinatorAnswer(outcome))))
+    }
     guard let queue = served(request.queue, on: host) else {
       // A new leader may not know yet that it has been deposed again.
       throw host.hasCommittedInTerm ? .queue(.notFound) : .raft(.notReady)
@@ -65,6 +69,19 @@ final class QueueCoordinator: Coordinator {
     requests.add(request, id: id)
   }
 
+  /// Nil if the queue does not exist.
+  private func sample(of id: UInt64, on host: any CoordinatorHost) -> QueueCounts? {
+    let (latest, clock): (ReplicatedState, JobClock) = (host.latest, host.jobClock)
+    guard let queue = served(id, on: host), let log = latest.logs[id: id],
+      let notes = latest.logs[id: LogTable.notesID(of: id)], let state = latest.queues[id]
+    else { return nil }
+    if queue.index.isOutdated(by: clock, at: host.now) { wake(queue, on: host) }
+    queue.index.followClock(clock.earliest)
+    let mark = QueueMark(jobs: log.stableEnd, notes: notes.stableEnd)
+    return QueueEdit(queue, log, state, clock, logTime: clock.earliest, at: host.now)
+      .counts(isCounting: !queue.index.hasScanned(mark))
+  }
+
   /// No entry can be written for now, so the waiting workers ask again, maybe another leader.
   func takeAll() -> [UInt64] {
     var ids: [UInt64] = requests.removeAll()
@@ -74,7 +91,9 @@ final class QueueCoordinator: Coordinator {
 
   func stop(on host: any CoordinatorHost) {
     for id in takeAll() { host.emit(.resolved(id: id, .refused(.raft(.notLeader(nil))))) }
-    (queues, isStarted, queuesDue, endedIDs) = ([:], false, .never, 0)
+    (queues, isStarted, endedIDs) = ([:], false, 0)
+    agenda = DueQueue()
+    watch = QueueWatch()
     timer = ScheduleTimer()
     timerDue = .never
     timing = WorkerTiming()
@@ -84,10 +103,11 @@ final class QueueCoordinator: Coordinator {
   private func served(_ id: UInt64, on host: any CoordinatorHost) -> ServedQueue? {
     if let queue = queues[id] { return queue }
     guard let state = host.latest.queues[id], let log = host.latest.logs[id: id] else { return nil }
-    queues[id] = ServedQueue(
+    let queue = ServedQueue(
       log, state, limits, history: host.latest.histories.current, zones: zones, at: host.now)
-    queuesDue = min(queuesDue, host.now)
-    return queues[id]
+    queues[id] = queue
+    schedule(queue)
+    return queue
   }
 
   // MARK: Scans
@@ -147,8 +167,42 @@ final class QueueCoordinator: Coordinator {
     return !scans.isEmpty
   }
 
+  // MARK: Timers
+
   private func wake(_ queue: ServedQueue, on host: any CoordinatorHost) {
-    (queue.due, queuesDue) = (min(queue.due, host.now), min(queuesDue, host.now))
+    guard queue.due > host.now else { return }
+    queue.due = host.now
+    schedule(queue)
+  }
+
+  /// Call after each change of `ServedQueue.due`.
+  private func schedule(_ queue: ServedQueue) {
+    if queue.due == .never {
+      agenda.remove(ObjectIdentifier(queue))
+    } else {
+      agenda.set(queue.id, due: queue.due.nanoseconds, id: ObjectIdentifier(queue))
+    }
+  }
+
+  /// Handles what concerns sleeping queues. Looks at them only if the server or the cluster is in an unusual state.
+  private func checkWatch(on host: any CoordinatorHost) {
+    let now: Instant = host.now
+    if watch.noticesJump(of: host.jobClock, at: now) {
+      for queue in queues.values where queue.index.ids.endCount > 0 { wake(queue, on: host) }
+    }
+    guard watch.due <= now else { return }
+    let hasStoodStill: Bool = now.since(watch.due) > Self.maxInterval
+    if hasStoodStill || host.answer(to: SpaceRequest(.advance)) != .now {
+      for queue in queues.values { queue.leases.renewAll(at: now) }
+    }
+    if limits.isCrowded(workers: host.latest.queues.totals.workers) {
+      for queue in queues.values where queue.leases.hasIdleWorkers { wake(queue, on: host) }
+    }
+    if endedIDs > limits.endedIDs {
+      for queue in queues.values where queue.index.ids.endCount > limits.endedIDs / queues.count {
+        wake(queue, on: host)
+      }
+    }
   }
 
   /// Wakes the queues whose schedules need a write. The others cost nothing while none is due.
@@ -175,6 +229,7 @@ final class QueueCoordinator: Coordinator {
     let now: Instant = host.now
     var outcomes: [(id: UInt64, outcome: CommandOutcome)] = []
     if timerDue <= now { wakeTimetables(on: host) }
+    checkWatch(on: host)
     let active: [ServedQueue] = activeQueues(on: host, &outcomes)
     let arrived: [UInt64] = active.flatMap { $0.arrivals.map(\.id) }
     var grants: Int = 0
@@ -190,15 +245,16 @@ final class QueueCoordinator: Coordinator {
     let answered = Set<UInt64>(outcomes.map(\.id))
     for id in arrived where !answered.contains(id) { host.emit(.parked(id: id)) }
     host.answerWhenCommitted(outcomes)
-    for queue in active {
+    for queue in active where queues[queue.id] != nil {
       scan(queue, on: host)
       queue.due = min(queue.due, queue.index.scanner.nextRetry(after: now))
       if queue.indexedEntry >= host.applied.tail.nextIndex {
         queue.due = min(queue.due, now + Self.maxInterval / 10)
       }
-      queuesDue = min(queuesDue, queue.due)
+      schedule(queue)
       timer.add(queue.timetable.timer)
     }
+    watch.schedule(isNeeded: endedIDs > 0 || host.latest.queues.totals.workers > 0, at: now)
     if let wait = timer.wait(by: host.jobClock, atMost: Self.maxInterval) {
       timerDue = min(timerDue, now + wait)
     }
@@ -209,10 +265,7 @@ final class QueueCoordinator: Coordinator {
     on host: any CoordinatorHost, _ outcomes: inout [(id: UInt64, outcome: CommandOutcome)]
   ) -> [ServedQueue] {
     var active: [UInt64: ServedQueue] = [:]
-    if queuesDue <= host.now {
-      active = queues.filter { $0.value.due <= host.now }
-      queuesDue = queues.values.reduce(.never) { $1.due <= host.now ? $0 : min($0, $1.due) }
-    }
+    for id in agenda.pop(through: host.now.nanoseconds) { active[id] = queues[id] }
     for (id, request) in requests.take(on: host) {
       active[request.queue] = queues[request.queue]
       if queues[request.queue]?.arrivals.append((id, request.action)) == nil {
@@ -230,7 +283,7 @@ final class QueueCoordinator: Coordinator {
     else {
       for id in queue.takeWaiting() { write.refuse(id, .queue(.notFound)) }
       (queues[queue.id], queue.due, endedIDs) = (nil, .never, endedIDs - ends)
-      return
+      return schedule(queue)
     }
     let logTime: UInt64 = write.builder.logTime
     let clock: JobClock =
@@ -270,7 +323,10 @@ final class QueueCoordinator: Coordinator {
     }
     endedIDs += queue.index.ids.endCount - ends
     if queue.timetable.isAwake { hasMore = true }
-    queue.due = hasMore ? now : nextWrite(of: queue, at: clock.earliest, now, storesResults)
+    queue.due =
+      hasMore
+      ? now
+      : nextWrite(of: queue, at: clock.earliest, now, storesResults, hasJobs: log.records > 0)
   }
 
   private func addCommands(
@@ -280,7 +336,7 @@ final class QueueCoordinator: Coordinator {
     for (id, action) in arrivals {
       var patience: UInt64 = Self.patience.others
       switch action {
-      case .work, .withdraw, .schedule: continue
+      case .work, .withdraw, .schedule, .sample: continue
       case .count: patience = Self.patience.counts
       case .find, .list, .cancel, .freeID, .moment, .change, .upcoming: break
       }
@@ -289,19 +345,22 @@ final class QueueCoordinator: Coordinator {
     }
   }
 
-  private func nextWrite(of queue: ServedQueue, at clock: UInt64, _ now: Instant, _ hasRoom: Bool)
-    -> Instant
-  {
+  private func nextWrite(
+    of queue: ServedQueue, at clock: UInt64, _ now: Instant, _ hasRoom: Bool, hasJobs: Bool
+  ) -> Instant {
     let index: QueueIndex = queue.index
     var next: Instant = queue.commands.reduce(queue.waiters.due) { min($0, $1.deadline) }
     // A time in the past would look as if this server had stood still.
-    if hasRoom { next = min(next, max(now, queue.leases.due)) }
+    next = min(next, max(hasRoom ? now : now + Self.maxInterval, queue.leases.due))
     if !queue.waiters.isEmpty, let time = index.schedule.nextDue(after: clock) {
       next = min(next, now + min(time - clock, Self.maxInterval))
     }
-    let isIdle: Bool =
-      queue.waiters.isEmpty && queue.leases.isEmpty && index.ids.endCount == 0
-      && index.duplicates.isEmpty
-    return isIdle ? next : min(next, now + Self.maxInterval)
+    // Ids are removed in batches.
+    if let until = index.ids.oldestEnd?.until {
+      next = min(next, now + max(until - min(until, clock), Self.maxInterval))
+    }
+    // Nothing reports that a limit, a suspect of another queue or a full disk no longer holds these back.
+    let mayBeHeldBack: Bool = hasJobs && !queue.waiters.isEmpty || !index.duplicates.isEmpty
+    return mayBeHeldBack ? min(next, now + Self.maxInterval) : next
   }
 }

@@ -38,7 +38,8 @@ extension QueueEdit {
     throws(CommandRefusal) -> QueueOutcome?
   {
     switch command.action {
-    case .work, .withdraw, .schedule: preconditionFailure("\(command.action) waits for no scan")
+    case .work, .withdraw, .schedule, .sample:
+      preconditionFailure("\(command.action) waits for no scan")
     case .count:
       return queue.index.hasScanned(command.mark) ? .counts(counts(isCounting: false)) : nil
     case .find(let names):
@@ -71,7 +72,7 @@ extension QueueEdit {
 
   // MARK: Looking
 
-  private func counts(isCounting: Bool) -> QueueCounts {
+  func counts(isCounting: Bool) -> QueueCounts {
     let index: QueueIndex = queue.index
     let present: UInt64 = clock.earliest
     var counts = QueueCounts()

@@ -12,7 +12,7 @@ extension QueueEdit {
   private static let maxExpiredJobs: Int = 10_000
 
   mutating func expireLeases(_ write: inout QueueWrite) {
-    if write.totals.workers > write.limits.workers / 2 { queue.leases.makeRoom(at: now) }
+    if write.limits.isCrowded(workers: write.totals.workers) { queue.leases.makeRoom(at: now) }
     var jobs: Int = 0
     for (id, busy) in queue.leases.expired(at: now) {
       guard jobs < Self.maxExpiredJobs, write.storesResults else {

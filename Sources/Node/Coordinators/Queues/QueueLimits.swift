@@ -12,4 +12,7 @@ package struct QueueLimits: Sendable {
   package var scheduleBytes: Int = 16 << 20
 
   package init() {}
+
+  /// Whether workers without jobs are forgotten early.
+  func isCrowded(workers count: Int) -> Bool { count > workers / 2 }
 }

@@ -12,6 +12,9 @@ package struct QueueRequest: Sendable {
     case withdraw(call: UInt64)
     /// The outcome is `counts`.
     case count
+    /// The outcome is `samples`, for the queues with these ids; `queue` does not matter. It waits for no scan and no write, so
+    /// the counts may rest on entries that are not committed yet.
+    case sample([UInt64])
     /// The outcome is `found`, with one element for each name, or with none for an id or offset that the queue does not know.
     case find([JobName])
     /// The outcome is `found`: the first jobs from this offset on.
@@ -109,6 +112,8 @@ package enum JobList: Sendable {
 package enum QueueOutcome: Equatable, Sendable {
   case work(QueueGrant)
   case counts(QueueCounts)
+  /// Nil for a queue that does not exist.
+  case samples([QueueCounts?])
   case found([FoundJob])
   case changed(jobs: Int)
   case moment(QueueMoment)

@@ -82,7 +82,7 @@ struct QueueCommands: MethodTarget {
       }
       return found.count <= limit
     }
-    response.queues = try await QueueHandle.summaries(of: Array(found.prefix(limit))).map(\.info)
+    response.queues = try await QueueHandle.infos(of: Array(found.prefix(limit)))
     response.more = found.count > limit
     return response
   }

@@ -49,32 +49,18 @@ struct QueueHandle: Sendable {
     return log
   }
 
-  func info() async throws(OperationError) -> QueueInfo { try await summary().info }
-
-  func summary() async throws(OperationError) -> QueueSummary {
+  func info() async throws(OperationError) -> QueueInfo {
     guard case .counts(let counts) = try await submit(.count) else { throw .notReady }
-    let log: NamedLog = try log()
-    var info = QueueInfo()
-    (info.name, info.config) = (name, QueueConfig(log.settings))
-    (info.ready, info.delayed) = (counts.ready, counts.delayed)
-    (info.running, info.dead) = (counts.running, counts.dead)
-    (info.oldestReadyMs, info.workers) = (counts.oldestWait / 1_000_000, UInt32(counts.workers))
-    (info.handled, info.failures) = (counts.handled, counts.failures)
-    (info.duplicates, info.bytes) = (counts.duplicates, log.bytes)
-    (info.counting, info.idWindowShrunk) = (counts.isCounting, counts.hasShrunkWindow)
-    info.createdUnixNano = log.created
-    return QueueSummary(
-      info: info, readFailure: counts.readFailure, missingZone: counts.missingZone,
-      skippedTimes: counts.skippedTimes)
+    return QueueInfo(try log(), counts)
   }
 
   /// By name, and without those that were deleted meanwhile. Several share each wait for a write.
-  static func summaries(of queues: [QueueHandle]) async throws(OperationError) -> [QueueSummary] {
-    var all: [QueueSummary] = []
+  static func infos(of queues: [QueueHandle]) async throws(OperationError) -> [QueueInfo] {
+    var all: [QueueInfo] = []
     for start in stride(from: 0, to: queues.count, by: maxCountsAtOnce) {
-      let results = await withTaskGroup(of: Result<QueueSummary, OperationError>.self) { group in
+      let results = await withTaskGroup(of: Result<QueueInfo, OperationError>.self) { group in
         for queue in queues[start...].prefix(maxCountsAtOnce) {
-          group.addTask { await .of(queue.summary) }
+          group.addTask { await .of(queue.info) }
         }
         return await group.reduce(into: []) { $0.append($1) }
       }
@@ -84,7 +70,7 @@ struct QueueHandle: Sendable {
         }
       }
     }
-    return all.sorted { $0.info.name < $1.info.name }
+    return all.sorted { $0.name < $1.name }
   }
 
   /// Its error does not say that nothing was changed, so the request is not sent to the next leader.
@@ -141,6 +127,20 @@ struct QueueHandle: Sendable {
       return OperationError(
         core.runner.failure(of: outcome) ?? .noLeader, isIdempotent: mayBeRepeated)
     }
+  }
+}
+
+extension QueueInfo {
+  init(_ log: NamedLog, _ counts: QueueCounts) {
+    self.init()
+    (name, config) = (log.name, QueueConfig(log.settings))
+    (ready, delayed) = (counts.ready, counts.delayed)
+    (running, dead) = (counts.running, counts.dead)
+    (oldestReadyMs, workers) = (counts.oldestWait / 1_000_000, UInt32(counts.workers))
+    (handled, failures) = (counts.handled, counts.failures)
+    (duplicates, bytes) = (counts.duplicates, log.bytes)
+    (counting, idWindowShrunk) = (counts.isCounting, counts.hasShrunkWindow)
+    createdUnixNano = log.created
   }
 }
 

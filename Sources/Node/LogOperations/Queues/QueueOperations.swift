@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Coordinators
 import ReplicaAccess
 import LogAPI
 import Replication
@@ -8,8 +9,8 @@ import Raft
 
 /// What any server does with queues, besides the handlers of `QueueCommands`. Any thread.
 package struct QueueOperations: Sendable {
-  /// Counts wait for a write, and a slow disk must not hold back the other metrics.
-  private static let longestSummary: Duration = .seconds(3)
+  /// The leader writes nothing while it counts so many queues, which takes about a millisecond.
+  private static let maxSamplesAtOnce: Int = 500
 
   let core: LogServiceCore
 
@@ -21,26 +22,31 @@ package struct QueueOperations: Sendable {
     return core.runner.logs.named.queueCount == 0
   }
 
-  /// All queues by name, for the metrics and the alarms. Empty unless this server leads, and can count them in time.
+  /// All queues by name, for the metrics and the alarms. Empty unless this server leads. Waits for no disk.
   package func summaries() async -> [QueueSummary] {
     guard core.runner.isLeader, core.runner.logs.named.queueCount > 0 else { return [] }
-    return await withTaskGroup(of: [QueueSummary]?.self) { group in
-      group.addTask {
-        await core.queueSummaries.next { [core] in
-          let ids: [UInt64] = await core.runner.readState { $0.queues.ids } ?? []
-          let queues: [QueueHandle] = ids.compactMap(core.runner.log(id:)).map {
-            QueueHandle($0, core, rights: nil)
-          }
-          return (try? await QueueHandle.summaries(of: queues)) ?? []
-        }
+    return await core.queueSummaries.next { await sampleAll() } ?? []
+  }
+
+  private func sampleAll() async -> [QueueSummary] {
+    let ids: [UInt64] = await core.runner.readState { $0.queues.ids } ?? []
+    let table: LogTable = core.runner.logs.named
+    let logs: [NamedLog] = ids.compactMap { table[id: $0] }.sorted { $0.name < $1.name }
+    var all: [QueueSummary] = []
+    all.reserveCapacity(logs.count)
+    for start in stride(from: 0, to: logs.count, by: Self.maxSamplesAtOnce) {
+      let some: ArraySlice<NamedLog> = logs[start...].prefix(Self.maxSamplesAtOnce)
+      let outcome: CommandOutcome = await core.runner.request(
+        .queue(QueueRequest(0, .sample(some.map(\.id)))), by: nil)
+      guard case .samples(let samples)? = outcome.answer(as: QueueOutcome.self) else { return [] }
+      for case (let log, let counts?) in zip(some, samples) {
+        all.append(
+          QueueSummary(
+            info: QueueInfo(log, counts), readFailure: counts.readFailure,
+            missingZone: counts.missingZone, skippedTimes: counts.skippedTimes))
       }
-      group.addTask {
-        try? await Task.sleep(for: Self.longestSummary)
-        return nil
-      }
-      defer { group.cancelAll() }
-      return await group.next()?.flatMap(\.self) ?? []
     }
+    return all
   }
 
   static func check(_ name: String) throws(OperationError) {

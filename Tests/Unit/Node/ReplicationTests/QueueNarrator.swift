@@ -45,10 +45,9 @@ final class QueueNarrator {
         grant.hasLeaseEnded ? "lease has ended" : nil, grant.lacksRoom ? "no room for notes" : nil,
       ].compactMap { $0 }
       return parts.isEmpty ? "no jobs" : parts.joined(separator: "; ")
-    case .counts(let counts)?:
-      return "ready \(counts.ready), delayed \(counts.delayed), running \(counts.running), "
-        + "dead \(counts.dead), duplicates \(counts.duplicates)"
-        + (counts.isCounting ? ", still counting" : "")
+    case .counts(let counts)?: return Self.text(of: counts)
+    case .samples(let all)?:
+      return all.map { $0.map(Self.text) ?? "no queue" }.joined(separator: "; ")
     case .found(let jobs)?:
       return jobs.first.map { "\($0.state)".prefix { $0 != "(" }.description } ?? "unknown"
     case .changed(let count)?: return "changed \(count)"
@@ -58,6 +57,12 @@ final class QueueNarrator {
       if let refusal = outcome.answer(as: JobRefusal.self) { return "\(refusal)" }
       return outcome == .refused(.diskFull) ? "disk full" : "ask the next leader"
     }
+  }
+
+  private static func text(of counts: QueueCounts) -> String {
+    "ready \(counts.ready), delayed \(counts.delayed), running \(counts.running), "
+      + "dead \(counts.dead), duplicates \(counts.duplicates)"
+      + (counts.isCounting ? ", still counting" : "")
   }
 
   private func narrate(_ frames: FrameBatch, _ place: Int, on node: Group.Node) {

@@ -14,7 +14,7 @@ import TestSupport
 ///     add QUEUE [id=X] [delay=1s] [n=3]
 ///     work WORKER QUEUE [max=2] [wait=1s] [lease=1s] [RESULT...] [leave|extend]      repeat WORKER
 ///     count QUEUE      find QUEUE ID|OFFSET      cancel|discard|redrive QUEUE OFFSET      free QUEUE ID
-///     retry QUEUE OFFSET      purge QUEUE [STATE] [end=2] [dry]      upcoming QUEUE
+///     retry QUEUE OFFSET      purge QUEUE [STATE] [end=2] [dry]      upcoming QUEUE      sample LOG...
 ///     pass 1s          scans hold|go      disks full|free      clock n1 -7200s      stop|start n1...      elect
 ///
 /// Settings are attempts, retry, limit, window and jobs. Results are done=0, done=0>LOG>LOG, fail=0, crash=0 and reject=0.
@@ -74,6 +74,7 @@ final class QueueTranscript {
     case "work": try work(words)
     case "repeat": workers[words[1]]?.last.map { submit($0, as: words[1]) }
     case "count": try submit(.count, words)
+    case "sample": try submit(.sample(words.dropFirst().map { try log($0).id }), words)
     case "find":
       try submit(.find([UInt64(words[2]).map(JobName.offset) ?? .id(id(words))]), words)
     case "cancel":

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import LogOperations
+@testable import Replication
 
 @Suite struct DueQueueTests {
   private final class Item {}
