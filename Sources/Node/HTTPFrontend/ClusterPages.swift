@@ -33,13 +33,14 @@ extension HTTPFrontend {
     let permits = { @Sendable [gate] (log: String) in
       gate.permits(caller.subject, .describeLog, on: log)
     }
+    let permitsAll: Bool = permits("*")
     reply.json { [request, eventLoop = reply.eventLoop] () async throws(OperationError) in
       var object = JSONObject()
       if let order {
         let ranking = try await service.logs(
           request.prefix, by: order, places: places, joinsPartitions: joinsPartitions,
           cursorsPerLog: Self.cursorsPerLog,
-          for: caller.subject, on: eventLoop, permits: permits)
+          for: caller.subject, on: eventLoop, permits: permitsAll ? nil : permits)
         object.set(
           "logs", ranking.items.map { JSONObject($0.info, $0.cursors, partitions: $0.partitions) })
         object.set("more", places.upperBound < ranking.total)

@@ -19,6 +19,8 @@ package struct LogTable: Sendable, Equatable {
   /// The log of the last part. Only this one can be `busy`.
   private var lastAdded: UInt64 = 0
   private var names = SortedTree<Name>()
+  /// Those of `names` that are of partitions after a topic's first.
+  private var partitionNames: SortedTree<Name> = .init()
   /// Stored, because another module would copy the table to call a getter.
   package private(set) var count: Int = 0
   /// The highest id that a log has had.
@@ -96,6 +98,39 @@ package struct LogTable: Sendable, Equatable {
     }
   }
 
+  /// Like `forEach`, but faster, since it passes only names and ids.
+  package func forEachName(_ prefix: String, while body: (String, _ id: UInt64) -> Bool) {
+    names.forEach(from: prefix) { $0.key.hasPrefix(prefix) && body($0.key, $0.id) }
+  }
+
+  /// The number of logs whose names start with `prefix`. Much faster than `forEachName`.
+  package func count(withPrefix prefix: String, atMost limit: Int = .max) -> Int {
+    names.count(from: prefix, atMost: limit) { $0.key.hasPrefix(prefix) }
+  }
+
+  /// The same, if all partitions of a topic count as one.
+  package func topicCount(withPrefix prefix: String) -> Int {
+    count(withPrefix: prefix)
+      - partitionNames.count(from: prefix, atMost: .max) { $0.key.hasPrefix(prefix) }
+  }
+
+  /// The logs with these names or prefixes, each once; nil if they are so many that a scan of the table is faster than a search
+  /// by name.
+  package func few(named wanted: Set<String>, orWith prefixes: [String]) -> [NamedLog]? {
+    var left: Int = 16 + count / 128
+    for prefix in prefixes where left > 0 { left -= count(withPrefix: prefix, atMost: left) }
+    guard left > 0 else { return nil }
+    var found: [NamedLog] = wanted.sorted().compactMap { self[$0] }
+    var seen: Set<UInt64> = Set(found.map(\.id))
+    for prefix in prefixes {
+      forEach(prefix) { log in
+        if seen.insert(log.id).inserted { found.append(log) }
+        return true
+      }
+    }
+    return found
+  }
+
   /// Passes all logs to `body` without copying them, in the order of their creation.
   func scan(_ body: (UnsafePointer<NamedLog>) -> Void) { settled.scan(body) }
 
@@ -133,11 +168,7 @@ package struct LogTable: Sendable, Equatable {
   /// The logs that may have deleted records in this entry or a later one.
   package func trimmed(fromEntry index: UInt64) -> [NamedLog] {
     var found: [NamedLog] = []
-    scan {
-      if $0.pointee.start.offset > 0, $0.pointee.lastDeleted?.entry ?? .max >= index {
-        found.append($0.pointee)
-      }
-    }
+    scan { if $0.pointee.isTrimmed(fromEntry: index) { found.append($0.pointee) } }
     return found
   }
 
@@ -162,6 +193,7 @@ package struct LogTable: Sendable, Equatable {
       if !log.isNotes {
         creators.add(-1, to: log.creator)
         names.remove(log.name)
+        partitionNames.remove(log.name)
         count -= 1
       }
       if log.isQueue { (jobs, queueCount) = (jobs - log.jobs, queueCount - 1) }
@@ -294,6 +326,8 @@ package struct LogTable: Sendable, Equatable {
     guard !log.isNotes else { return }
     creators.add(1, to: log.creator)
     count += 1
-    names.insert(Name(key: log.name, id: log.id))
+    let name = Name(key: log.name, id: log.id)
+    names.insert(name)
+    if Self.topic(ofPartition: log.name) != nil { partitionNames.insert(name) }
   }
 }

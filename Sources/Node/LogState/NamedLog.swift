@@ -124,6 +124,11 @@ package struct NamedLog: Keyed, Equatable {
   /// Whether the log has limits of its own, or a start to look up.
   package var isLimited: Bool { hasLimits || start.isRough }
 
+  /// Whether it may have deleted records in this entry or a later one.
+  @inline(__always) package func isTrimmed(fromEntry index: UInt64) -> Bool {
+    start.offset > 0 && lastDeleted?.entry ?? .max >= index
+  }
+
   package var settings: LogSettings {
     get { facts.settings }
     set {

@@ -202,6 +202,19 @@ struct SortedTree<Element: Keyed>: Sendable {
     return found
   }
 
+  /// The number of `elements(from:while:)`, if no element after those matches. Looks at one element of most leaves.
+  func count(from key: Element.Key, atMost limit: Int, while matches: (Element) -> Bool) -> Int {
+    var count: Int = 0
+    _ = root.leaves(from: key) { leaf in
+      let rest: ArraySlice<Element> = leaf[
+        (count > 0 ? 0 : Node(elements: leaf).position(of: key).place)...]
+      let matchesAll: Bool = rest.last.map(matches) ?? true
+      count += matchesAll ? rest.count : rest.prefix(while: matches).count
+      return matchesAll && count < limit
+    }
+    return min(count, limit)
+  }
+
   /// Passes the elements from `key` on to `body`, until it returns false.
   func forEach(from key: Element.Key, while body: (Element) -> Bool) {
     _ = root.leaves(from: key) {

@@ -254,6 +254,13 @@ def a_topic_is_one_row_and_its_lag_is_that_of_all_partitions(dev, context):
         commit = pb.CommitCursorRequest(log=f"sales@{partition}", name=name, next_offset=offset)
         client.cursors.CommitCursor(commit, timeout=checks.HANG)
     page, token = visit(dev, context), dev.link.partition("token=")[2]
+    for query, total, names in [
+        ("prefix=sales&partitions=all&limit=1", 2, ["sales"]), ("prefix=sales&partitions=all&skip=1", 2, ["sales-old"]),
+        ("prefix=sales&skip=1&limit=2", 4, ["sales-old", "sales@1"]), ("prefix=sales&sort=-name&limit=1", 4, ["sales@2"]),
+        ("prefix=def&sort=name", 1, ["default"]),
+    ]:
+        found = get(page, f"/v1/logs?{query}", token)[1]
+        equal((found["total"], [each["name"] for each in found["logs"]]), (total, names), query)
     submit(page, **{"logs-prefix": "sales", "consumers-prefix": "t"})
     page.click("#logs [value=records]")
     until(page, "#logs tbody", r"^sales\s+3 partitions\s+30\s.*tax 5, third 27, till 20\s+sales-old\s+0 – 19\s[^@]*$")

@@ -19,22 +19,21 @@ extension LogService {
     }
   }
 
-  /// The same in any order. Takes time for each log whose name begins with `prefix`.
+  /// The same in any order. Unless that is by name, it takes time for each log whose name begins with `prefix`.
+  /// - Parameter permits: nil if it would accept all logs.
   package func logs(
     _ prefix: String, by order: LogOrder, places: Range<Int>, joinsPartitions: Bool,
     cursorsPerLog: Int, for subject: String,
-    on eventLoop: any EventLoop, permits: @escaping @Sendable (_ log: String) -> Bool
+    on eventLoop: any EventLoop, permits: (@Sendable (_ log: String) -> Bool)?
   ) async throws(OperationError) -> Ranking<LogSummary> {
     guard LogName.isLogPrefix(prefix) || TopicPartition(prefix) != nil else {
       return Ranking(items: [], total: 0)
     }
     guard let tables = await core.runner.kafkaGroups() else { throw .stopping }
     return try await inTurn(of: subject, on: eventLoop) { [core] attempt in
-      let all: [ListedLog] =
-        joinsPartitions
-        ? ListedLog.topics(prefix, in: core, permits: permits)
-        : core.logs(prefix, after: "", limit: .max, permits: permits).map { ListedLog($0) }
-      return Ranking(all, by: order, places: places, attempt) {
+      let list = LogList(
+        core: core, prefix: prefix, joinsPartitions: joinsPartitions, permits: permits)
+      return Ranking(list, by: order, places: places, attempt) {
         $0.summary(with: tables, limit: cursorsPerLog, in: core, attempt)
       }
     }

@@ -16,7 +16,7 @@ package struct LogSummary: Sendable {
 struct ListedLog {
   typealias Consumers = (groups: KafkaGroupTable, cursors: CursorTable)
 
-  private(set) var name: String
+  var name: String
   private(set) var records: UInt64
   private let first: LogHandle
   private var others: [LogHandle] = []
@@ -39,26 +39,6 @@ struct ListedLog {
     records += others.reduce(0) { $0 + $1.recordCount() }
     if all.contains(where: { $0.created > head.created && $0.offsets.lowerBound > 0 }) {
       grown = all
-    }
-  }
-
-  /// The topics and plain logs whose names begin with `prefix`, by name. A prefix with "@" gives single partitions, by number.
-  static func topics(_ prefix: String, in core: LogServiceCore, permits: (String) -> Bool)
-    -> [ListedLog]
-  {
-    guard let mark = prefix.firstIndex(of: "@") else {
-      return core.logs(prefix, after: "", limit: .max) {
-        LogName.split($0).partition == 0 && permits($0)
-      }
-      .map { ListedLog(topicOf: $0, in: core) }
-    }
-    guard let log = try? core.log(named: String(prefix[..<mark])), permits(log.name) else {
-      return []
-    }
-    return ListedLog(topicOf: log, in: core).logs.enumerated().compactMap { index, partition in
-      var listed: ListedLog = ListedLog(partition)
-      listed.name = "\(log.name)@\(index)"
-      return listed.name.hasPrefix(prefix) ? listed : nil
     }
   }
 

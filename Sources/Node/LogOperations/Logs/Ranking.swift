@@ -52,11 +52,15 @@ extension Ranking where Item == ConsumerSummary {
 
 extension Ranking where Item == LogSummary {
   /// Describes only the logs at `places`. May wait for the disk.
-  /// - Parameter all: in the order of their names.
   init(
-    _ all: [ListedLog], by order: LogOrder, places: Range<Int>, _ attempt: ReaderThread.Attempt,
+    _ list: LogList, by order: LogOrder, places: Range<Int>, _ attempt: ReaderThread.Attempt,
     describe: (ListedLog) -> LogSummary
   ) {
+    if order.key == .name, let page = list.page(at: places, isDescending: order.isDescending) {
+      self.init(items: page.items.map(describe), total: page.total)
+      return
+    }
+    let all: [ListedLog] = list.all()
     let keys = all.enumerated().map { place, log -> UInt64 in
       switch order.key {
       case .name: return UInt64(place)

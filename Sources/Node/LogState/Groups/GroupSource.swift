@@ -62,24 +62,10 @@ package final class GroupSource: Sendable, Equatable {
       log.pointee.parts.lastEntry ?? 0 >= index && !log.pointee.offsets.isEmpty
         && !log.pointee.belongsToQueue
     }
-    guard let few = fewLogs(in: table) else {
+    guard let few = table.few(named: names, orWith: prefixes) else {
       return table.scan { if isRecent($0), contains($0.pointee.name) { body($0) } }
     }
     for log in few { withUnsafePointer(to: log) { if isRecent($0) { body($0) } } }
-  }
-
-  /// The source's named logs; nil if they are so many that a scan of the table is faster than a search by name.
-  private func fewLogs(in table: LogTable) -> [NamedLog]? {
-    var found = names.sorted().compactMap { table[$0] }
-    var seen = Set(found.map(\.id))
-    let limit = found.count + 16 + table.count / 128
-    for prefix in prefixes {
-      table.forEach(prefix) { log in
-        if seen.insert(log.id).inserted { found.append(log) }
-        return found.count < limit
-      }
-    }
-    return found.count < limit ? found : nil
   }
 
   /// The slot of those records of a log whose keys and offsets do not count.
