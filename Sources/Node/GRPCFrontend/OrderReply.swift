@@ -7,6 +7,9 @@ import RPC
 
 /// Builds the responses to a ConsumeStream of several logs.
 struct OrderReply: ReadReply {
+  /// Buffer size in bytes for the numbers of a response, and for the tags and lengths of its other fields.
+  private static let numbersBytes: Int = 11 * 12
+
   private let isSingle: Bool
   private let hasHeartbeats: Bool
 
@@ -17,25 +20,26 @@ struct OrderReply: ReadReply {
 
   var firstPosition: FirstPosition { .atStart }
 
+  /// Encodes the response itself: where logs are interleaved, nearly each record has one.
   func send(_ batch: OrderBatch, on call: ServerCall) {
-    var response = ConsumeResponse()
-    response.log = batch.log
-    response.logID = batch.logID
-    response.position = batch.position
-    response.nextOffset = batch.nextOffset
-    response.history = batch.history
-    response.partitions = batch.partitions
-    response.startOffset = batch.offsets.lowerBound
-    response.endOffset = batch.offsets.upperBound
-    response.lostRecords = batch.lost
-    response.gap = batch.gap?.rawValue ?? ""
-    response.heartbeat = batch.records.isEmpty
-    let rest = response.serialized()
-    call.send(capacity: batch.records.count + rest.count) { buffer in
+    let gap: String = batch.gap?.rawValue ?? ""
+    let bytes: Int =
+      batch.records.count + batch.position.count + batch.log.utf8.count + gap.utf8.count
+    call.send(capacity: bytes + Self.numbersBytes) { buffer in
       var writer = ResponseWriter(buffer)
       batch.records.withUnsafeBytes { writer.bytes($0) }
       if isSingle, !batch.records.isEmpty { buffer[0] = ConsumeReply.recordTag }
-      rest.withUnsafeBytes { writer.bytes($0) }
+      writer.varint(field: 9, batch.nextOffset)
+      writer.varint(field: 10, batch.offsets.upperBound)
+      writer.varint(field: 11, batch.offsets.lowerBound)
+      writer.varint(field: 12, batch.records.isEmpty ? 1 : 0)
+      writer.varint(field: 13, batch.lost)
+      writer.text(field: 14, batch.log)
+      batch.position.withUnsafeBytes { writer.bytes(field: 15, $0) }
+      writer.varint(field: 17, batch.logID)
+      writer.text(field: 18, gap)
+      writer.varint(field: 19, UInt64(batch.partitions))
+      writer.varint(field: 30, batch.history)
       return writer.count
     }
   }

@@ -41,6 +41,18 @@ struct ResponseWriter {
     place += 8
   }
 
+  /// Omits the field if it is empty.
+  mutating func bytes(field: UInt64, _ value: UnsafeRawBufferPointer) {
+    guard !value.isEmpty else { return }
+    length(field: field, value.count)
+    bytes(value)
+  }
+
+  mutating func text(field: UInt64, _ value: String) {
+    var value: String = value
+    value.withUTF8 { bytes(field: field, UnsafeRawBufferPointer($0)) }
+  }
+
   mutating func bytes(_ bytes: UnsafeRawBufferPointer) {
     guard let source = bytes.baseAddress else { return }
     precondition(end - place >= bytes.count, "a response exceeds its buffer")

@@ -13,6 +13,10 @@ package struct LogLabel: Sendable {
     name = named?.name ?? "default"
     belongsToQueue = named?.belongsToQueue ?? false
   }
+
+  init(id: UInt64, name: String, belongsToQueue: Bool) {
+    (self.id, self.name, self.belongsToQueue) = (id, name, belongsToQueue)
+  }
 }
 
 /// Look-ups that also find the default log. They return nil if the log does not exist.

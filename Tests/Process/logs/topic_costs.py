@@ -25,6 +25,14 @@ def counted(server, what, work):
     return result, server.io()[what] - before
 
 
+def read_as(member):
+    return [one.value for batch in member.read().batches for one in batch.records]
+
+
+def read_prefix(client, prefix):
+    return [value for _, _, value in client.in_order(f"{prefix}*")[0]]
+
+
 @check
 def consumers_of_a_topic_read_only_that_topic(server, client):
     client.create("other")
@@ -33,6 +41,7 @@ def consumers_of_a_topic_read_only_that_topic(server, client):
         topic = f"quiet{between}"
         client.create(topic, partitions=3)
         member = Group(client, topic).join(topic, slots=2)
+        by_prefix = Group(client, f"{topic}-prefix").join(f"{topic}*", slots=2)
         for number, value in enumerate(values):
             client.produce(f"{topic}@{number % 3}", value)
             for _ in range(between):
@@ -42,13 +51,30 @@ def consumers_of_a_topic_read_only_that_topic(server, client):
             member.commit(step(member.own.slots[0], member.show().end_position))
             return member.show().lag == len(member.positions())
         for name, work, expected, passes in [
-                ("a group", lambda member=member: [one.value for batch in member.read().batches for one in batch.records],
-                 values, 1),
+                ("a group", lambda member=member: read_as(member), values, 1),
+                ("a group of a prefix", lambda member=by_prefix: read_as(member), values, 1),
+                ("a consumer of a prefix", lambda topic=topic: read_prefix(client, topic), values, 1),
                 ("a consumer", lambda topic=topic: read(client, topic), values, 1), ("the lag", lag, True, 2)]:
             found, size = counted(server, "rchar", work)
             print(f"{name} reads {size >> 10} KiB for 20 records among {20 * between * noise.ByteSize() >> 20} MiB")
             equal(found, expected, name)
             true(size < passes * len(values) * (32 << 10), f"{name} reads {size} bytes")
+
+
+@check
+def a_consumer_of_many_logs_skips_a_long_gap(server, client):
+    names = [f"many-{number}" for number in range(300)]
+    client.create("gap")
+    for name in names:
+        client.create(name)
+    values, noise = numbers(0, len(names) + 1), request("gap", bytes(256 << 10))
+    client.produce_all(*map(request, names, values))
+    for _ in range(64):
+        client.log.Produce(noise, timeout=checks.HANG)
+    client.produce(names[7], values[-1])
+    found, size = counted(server, "rchar", lambda: read_prefix(client, "many-"))
+    equal(found, values)
+    true(size < 4 << 20, f"it reads {size} bytes, and the gap has 16 MiB")
 
 
 @check

@@ -35,12 +35,12 @@ extension UnsafeMutableRawPointer {
 }
 
 /// Encodes numbers and ids one by one, for file headers. Too slow for frames.
-package struct LittleEndianWriter {
-  package var bytes: [UInt8] = []
+@usableFromInline package struct LittleEndianWriter {
+  @usableFromInline package var bytes: [UInt8] = []
 
   package init() {}
 
-  package mutating func add<Number: FixedWidthInteger>(_ number: Number) {
+  @inlinable package mutating func add<Number: FixedWidthInteger>(_ number: Number) {
     withUnsafeBytes(of: number.littleEndian) { bytes.append(contentsOf: $0) }
   }
 

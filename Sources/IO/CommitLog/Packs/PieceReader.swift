@@ -84,7 +84,7 @@ package struct PieceReader<D: Disk> {
           isWanted($0.part)
         }
       } else if isOfConsumer, pack.isSound, logs?.count ?? .max >= MergedEntries.leastWantedLogs,
-        let merged = try? loader.merged(at: first, in: pack)
+        let merged = try? loader.merged(at: first, in: pack, for: logs)
       {
         last = merged.read(own, into: &pieces.bytes, maxBytes, isWanted)
       } else {

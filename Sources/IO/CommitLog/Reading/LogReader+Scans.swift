@@ -31,6 +31,8 @@ package struct EntryScan {
   package fileprivate(set) var neededEntry: UInt64?
   /// Covers the wanted logs, so that most entries of others are not read.
   package var only: (() -> [SearchedLog])?
+  /// The same for sorted packs, which need no more than the ids. If it is nil, they take those of `only`.
+  package var ids: (() -> LogSet)?
   fileprivate let last: UInt64
   fileprivate let asOf: UInt64
   fileprivate let isPartial: Bool
@@ -150,24 +152,17 @@ extension LogReader {
     guard scan.isPartial ? hasPartialEntries : scan.next >= firstWholeEntry else {
       throw .offsetTruncated(offset: scan.next, start: firstWholeEntry)
     }
-    var decided: [UInt64: Bool] = [:]
-    func wants(_ part: PartHeader) -> Bool {
-      if let known = decided[part.log] { return known }
-      let wanted: Bool = isWanted(part.log)
-      decided[part.log] = wanted
-      return wanted
-    }
     var upcoming: [SearchedLog]?
     var ids: LogSet?
     var span: UInt64 = scan.only == nil ? scan.last : Self.denseShare
     for _ in 0..<Self.maxReads where scan.next <= scan.last && scannedBytes < Self.maxBytes {
       let isSorted: Bool = reader.isSorted(scan.next)
-      if isSorted, ids == nil, let only = scan.only {
-        ids = LogSet(ascending: only().map(\.parts.log).sorted())
+      if isSorted, ids == nil {
+        ids = scan.ids?() ?? scan.only.map { LogSet(ascending: $0().map(\.parts.log).sorted()) }
       }
       let pieces: Pieces = try reader.read(
         scan.next...(isSorted ? scan.last : min(scan.last, scan.next + span - 1)),
-        maxBytes: 128 << 10, of: ids, where: wants)
+        maxBytes: 128 << 10, of: ids, where: { isWanted($0.log) })
       guard pieces.asOfIndex <= scan.asOf else { return scan.neededEntry = pieces.asOfIndex }
       guard let hits = try pass(pieces, &scan, body), scan.next <= scan.last else { return }
       if isSorted, ids != nil { continue }

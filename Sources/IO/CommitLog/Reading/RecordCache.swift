@@ -42,6 +42,8 @@ package final class RecordCache: Sendable {
     enum Kind {
       /// Of a log and an offset.
       case part, entry, streak
+      /// Of a pack and an entry.
+      case longMerged
       /// Of a log.
       case gathered
       /// Of a pack and a place in it.
@@ -99,6 +101,8 @@ package final class RecordCache: Sendable {
   private let readAhead: ReadAhead?
 
   init(beside readAhead: ReadAhead? = nil) { self.readAhead = readAhead }
+
+  var limit: Int { state.withLock { $0.limit } }
 
   /// - Parameter report: gets each new size, before the memory is allocated. It must not use the cache.
   package func limit(to bytes: Int, report: @escaping @Sendable (_ bytes: Int) -> Void) {

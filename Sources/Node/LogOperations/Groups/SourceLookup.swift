@@ -18,6 +18,8 @@ struct SourceLookup {
 
   /// `next` gives up after so many records of other slots.
   static let maxScanned = 100_000
+  /// Reading so many entries one by one takes about as long as one of `OrderReader`'s scans.
+  private static let entriesPerScan: Int = 64
 
   let source: GroupSource
   let runner: any ReplicaAccess
@@ -87,15 +89,23 @@ struct SourceLookup {
     return nil
   }
 
-  /// Returns a function that moves ascending positions past entries without records, if the source is a list of topics.
+  /// Returns a function that moves ascending positions past entries without records, if the source is a `TopicList`.
   func skipping() -> (_ position: UInt64) throws(CommitLogError) -> UInt64 {
     guard source.log == nil, let list = TopicList(names: source.names, prefixes: source.prefixes)
     else { return { $0 } }
     let reader = reader()
-    var upcoming: [SearchedLog] = list.logs(in: state.named)
-    return { [last = state.index] (position) throws(CommitLogError) in
-      let entry = try reader.firstEntry(among: &upcoming, from: GroupPosition.index(position))
-      return max(position, GroupPosition.of(index: min(entry, last + 1)))
+    var (calls, upcoming): (Int, [SearchedLog]?) = (0, nil)
+    return { [state] (position) throws(CommitLogError) in
+      defer { calls += 1 }
+      if upcoming == nil, calls % Self.entriesPerScan == 0,
+        list.isWorthSearching(in: state.named, afterScans: calls / Self.entriesPerScan)
+      {
+        upcoming = list.logs(in: state.named)
+      }
+      guard var logs = upcoming.take() else { return position }
+      defer { upcoming = logs }
+      let entry = try reader.firstEntry(among: &logs, from: GroupPosition.index(position))
+      return max(position, GroupPosition.of(index: min(entry, state.index + 1)))
     }
   }
 

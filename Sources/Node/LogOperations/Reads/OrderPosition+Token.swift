@@ -9,16 +9,16 @@ import LogState
 /// `historyMark` and the history of `lastSeen` come before all that.
 extension OrderPosition {
   /// In format 1, without `starts`, which take 16 bytes each.
-  private static let tokenBytes = 1 + 8 + 8 + 4 + 8 + 8 + 4
+  fileprivate static let tokenBytes = 1 + 8 + 8 + 4 + 8 + 8 + 4
 
-  private static let historyMark: UInt8 = 0xFF
+  fileprivate static let historyMark: UInt8 = 0xFF
 
   /// The last entry on which the position depends.
   var lastSeen: UInt64 { max(record > 0 ? index : index - 1, deletedAsOf) }
 
   /// Mixed into the identity in a position of a whole topic, so that no other read accepts it. A hash (FNV-1a) of the name
   /// and not the id, because a read reports a topic that was created again as deleted.
-  private static func mark(of topic: String?) -> UInt64 {
+  fileprivate static func mark(of topic: String?) -> UInt64 {
     guard let topic else { return 0 }
     var hash: UInt64 = 0xCBF2_9CE4_8422_2325
     for byte in topic.utf8 { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01B3 }
@@ -26,37 +26,7 @@ extension OrderPosition {
   }
 
   func token(_ runner: any ReplicaAccess, topic: String?) -> [UInt8] {
-    // A server of 1.5 refuses format 4. Without it, a resumed read also gets the records from before its time.
-    let timeStart: TimeStart? = self.timeStart.flatMap {
-      index <= $0.lastEntry && runner.log.engine.featureLevel >= FeatureLevel.version2 ? $0 : nil
-    }
-    let format: UInt8 = timeStart != nil ? 4 : 3
-    var writer = LittleEndianWriter()
-    writer.bytes.reserveCapacity(Self.tokenBytes + 20)
-    writer.add(format)
-    writer.add(runner.identity.history ^ Self.mark(of: topic))
-    writer.add(index)
-    writer.add(record)
-    writer.add(index > excusedThrough ? 0 : excusedThrough)
-    writer.add(deletedAsOf)
-    writer.add(part)
-    writer.add(reportedAsOf)
-    writer.add(rights ?? 0)
-    if let timeStart {
-      writer.add(timeStart.time)
-      writer.add(timeStart.lastEntry)
-    }
-    for start in starts {
-      writer.add(start.log)
-      writer.add(start.offset)
-    }
-    writer.add(CRC32C.checksum(writer.bytes))
-    let history = runner.histories.id(ofEntry: lastSeen)
-    guard history != 0 else { return writer.bytes }
-    var prefix = LittleEndianWriter()
-    prefix.add(Self.historyMark)
-    prefix.add(history)
-    return prefix.bytes + writer.bytes
+    PositionTokens(runner, topic: topic).token(of: self)
   }
 
   static func history(in token: [UInt8]) -> UInt64 {
@@ -98,6 +68,54 @@ extension OrderPosition {
         "the position is not from a read of the whole topic \"\(topic)\" in this cluster, or is from before a restore or a recovery: start without it"
       )
     }
+  }
+}
+
+/// Makes the tokens of many positions in one read.
+struct PositionTokens {
+  private let instance: UInt64
+  private let histories: Histories
+  /// A server of 1.5 refuses format 4. Without it, a resumed read also gets the records from before its time.
+  private let keepsTimeStart: Bool
+
+  /// The positions must not depend on entries that are applied later.
+  init(_ runner: any ReplicaAccess, topic: String?) {
+    instance = runner.identity.history ^ OrderPosition.mark(of: topic)
+    histories = runner.histories
+    keepsTimeStart = runner.log.engine.featureLevel >= FeatureLevel.version2
+  }
+
+  func token(of position: OrderPosition) -> [UInt8] {
+    let timeStart: TimeStart? = position.timeStart.flatMap {
+      position.index <= $0.lastEntry && keepsTimeStart ? $0 : nil
+    }
+    let format: UInt8 = timeStart != nil ? 4 : 3
+    var writer = LittleEndianWriter()
+    writer.bytes.reserveCapacity(OrderPosition.tokenBytes + 20 + 16 * position.starts.count)
+    writer.add(format)
+    writer.add(instance)
+    writer.add(position.index)
+    writer.add(position.record)
+    writer.add(position.index > position.excusedThrough ? 0 : position.excusedThrough)
+    writer.add(position.deletedAsOf)
+    writer.add(position.part)
+    writer.add(position.reportedAsOf)
+    writer.add(position.rights ?? 0)
+    if let timeStart {
+      writer.add(timeStart.time)
+      writer.add(timeStart.lastEntry)
+    }
+    for start in position.starts {
+      writer.add(start.log)
+      writer.add(start.offset)
+    }
+    writer.add(CRC32C.checksum(writer.bytes))
+    let history: UInt64 = histories.id(ofEntry: position.lastSeen)
+    guard history != 0 else { return writer.bytes }
+    var prefix = LittleEndianWriter()
+    prefix.add(OrderPosition.historyMark)
+    prefix.add(history)
+    return prefix.bytes + writer.bytes
   }
 }
 

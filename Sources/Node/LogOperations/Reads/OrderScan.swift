@@ -24,6 +24,8 @@ struct OrderScan: Sendable {
   let limits: BatchLimits
   let subject: String
   let address: String
+  /// The selection as a list.
+  let list: TopicList?
   /// The logs that the consumer has asked for by their full names.
   var required: [(id: UInt64, name: String)] = []
   /// The position in the request, if it has one.
@@ -37,8 +39,7 @@ struct OrderScan: Sendable {
 
   /// Before the level that records deletions, only a scan of all entries finds that it has passed a deleted log.
   private var topics: TopicList? {
-    core.runner.logs.featureLevel < FeatureLevel.deletions
-      ? nil : TopicList(names: selection.names, prefixes: selection.prefixes)
+    core.runner.logs.featureLevel < FeatureLevel.deletions ? nil : list
   }
 
   /// Where the consumer starts. If it names a log in full, the position needs the entry as of which the name was looked
@@ -51,20 +52,20 @@ struct OrderScan: Sendable {
       if var resumed {
         resumed.rights = resumed.rights ?? permitted.fingerprint
         if selection.hasExactName { resumed.deletedAsOf = max(resumed.deletedAsOf, index) }
-        resumed.cursors = try reader.startOffsets(at: resumed, logs, wanted(permitted))
+        resumed.cursors = try reader.startOffsets(at: resumed, logs, permitted.contains)
           .merging(cursors, uniquingKeysWith: max)
         return Step(position: resumed)
       }
       var position: OrderPosition
       switch request.start {
       case .tail where lastMatches?.isEmpty == true, .end, .tail(0):
-        position = try reader.stableEnd(logs, wanted(permitted))
-      default: position = try reader.earliest(logs, wanted(permitted))
+        position = try reader.stableEnd(logs, permitted.contains)
+      default: position = try reader.earliest(logs, permitted.contains)
       }
       position.reportedAsOf = index
       position.rights = permitted.fingerprint
       if case .time(let time) = request.start {
-        try reader.seek(&position, toTime: time, logs, wanted(permitted))
+        try reader.seek(&position, toTime: time, logs, permitted.contains)
       }
       let ids = selection.topic.map(logs.named.ids) ?? []
       if case .tail(let count) = request.start, let lastMatches {
@@ -109,16 +110,9 @@ struct OrderScan: Sendable {
 
   private func committed() -> (OrderReader<LinuxDisk>.Logs, index: UInt64, DeletionTable) {
     let logs = core.runner.logs
-    return (core.runner.readable(logs), logs.index, logs.deletions)
-  }
-
-  /// Returns a function that tells whether the consumer gets a log's records. It remembers its last answer.
-  private func wanted(_ permitted: PermittedLogs) -> (LogLabel) -> Bool {
-    var last: (id: UInt64, isWanted: Bool)?
-    return { log in
-      if last?.id != log.id { last = (log.id, permitted.contains(log)) }
-      return last?.isWanted == true
-    }
+    var readable: OrderReader<LinuxDisk>.Logs = core.runner.readable(logs)
+    readable.wanted = list
+    return (readable, logs.index, logs.deletions)
   }
 
   /// Reads from `position` on, up to the entry `last` at most.
@@ -130,7 +124,9 @@ struct OrderScan: Sendable {
     var step = Step(position: position)
     var position = position
     var bytes = 0
-    let ((logs, _, deletions), isWanted) = (committed(), wanted(permitted))
+    let (logs, _, deletions) = committed()
+    let isWanted: (LogLabel) -> Bool = permitted.contains
+    let tokens = PositionTokens(core.runner, topic: selection.topic)
     if !request.skipsLoss || selection.topic != nil,
       let deleted = required.first(where: { logs.named.name(of: $0.id) == nil })
     {
@@ -157,8 +153,7 @@ struct OrderScan: Sendable {
           return step
         }
         // The records in removed segments cannot be counted.
-        step.batches.append(
-          OrderBatch(lost: 1, position: position.token(core.runner, topic: selection.topic)))
+        step.batches.append(OrderBatch(lost: 1, position: tokens.token(of: position)))
       }
       try reader.read(&position, through: last, logs, isWanted, only: topics) { found in
         guard bytes < Self.stepBytes else { return nil }
@@ -173,7 +168,7 @@ struct OrderScan: Sendable {
         repeat {
           let run = rest.prefix(maxRecords: limits.records, maxBytes: limits.bytes)
           rest = rest.rest(after: run)
-          let batch = batch(run, of: found, after: taken)
+          let batch = batch(run, of: found, after: taken, tokens)
           if let batch { step.batches.append(batch) }
           bytes += run.bytes.count + (batch?.position.count ?? 0) + 64
           taken += run.count
@@ -189,7 +184,7 @@ struct OrderScan: Sendable {
     step.position = position
     // Past the records of other logs: their segment may be gone when the consumer comes back.
     if let last = step.batches.indices.last {
-      step.batches[last].position = position.token(core.runner, topic: selection.topic)
+      step.batches[last].position = tokens.token(of: position)
     }
     return step
   }
@@ -218,7 +213,8 @@ struct OrderScan: Sendable {
 
   /// The batch with `run`, which begins `before` records after those of `found`; nil if a filter leaves nothing.
   private func batch(
-    _ run: RecordRun, of found: OrderReader<LinuxDisk>.Found, after before: Int
+    _ run: RecordRun, of found: OrderReader<LinuxDisk>.Found, after before: Int,
+    _ tokens: PositionTokens
   ) -> OrderBatch? {
     let (name, lost) = (found.log.name, before == 0 ? found.lost : 0)
     let tracer = DeliveryTracer(core.tracer, of: name, to: subject, at: address)
@@ -238,7 +234,6 @@ struct OrderScan: Sendable {
       offsets: found.offsets,
       nextOffset: run.endOffset,
       partitions: found.partitions > 1 ? found.partitions : 0, lost: lost,
-      position: found.position(before: run.endOffset).token(core.runner, topic: selection.topic)
-    )
+      position: tokens.token(of: found.position(before: run.endOffset)))
   }
 }

@@ -37,7 +37,8 @@ package final class OrderSource: ReadSource {
     core = context.loop.core
     scan = OrderScan(
       core: core, request: request, limits: limits, subject: context.subject,
-      address: context.address)
+      address: context.address,
+      list: TopicList(names: request.selection.names, prefixes: request.selection.prefixes))
     guard !request.position.isEmpty else { return }
     scan.resumed = try OrderPosition(
       request.position, core.runner.identity, topic: request.selection.topic)
@@ -64,8 +65,7 @@ package final class OrderSource: ReadSource {
   package var isAtClosedEnd: Bool {
     let logs = core.runner.logs
     guard scan.selection.areAllClosed(in: logs.named) else { return false }
-    let all = TopicList(names: scan.selection.names, prefixes: scan.selection.prefixes)
-    return all?.logs(in: logs.named).allSatisfy { $0.parts.lastEntry ?? 0 < position.index }
+    return scan.list?.logs(in: logs.named).allSatisfy { $0.parts.lastEntry ?? 0 < position.index }
       ?? false
   }
 

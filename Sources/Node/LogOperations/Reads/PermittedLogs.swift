@@ -4,9 +4,19 @@ import Replication
 import LogState
 import Serving
 import Raft
+import Synchronization
 
 /// The logs of a selection that one version of the access rules lets a consumer read.
 struct PermittedLogs: Sendable {
+  /// The answers so far, as two bits for each log. Where logs are interleaved, nearly each record needs one.
+  private final class Answers: Sendable {
+    static let maxWords: Int = 4_096
+
+    /// By the id of the log, divided by 64.
+    let words: Mutex<[UInt64: (known: UInt64, permitted: UInt64)]> = Mutex([:])
+  }
+
+  private let answers: Answers = Answers()
   private let selection: LogSelection
   private let rights: ObjectRights
   /// See `OrderPosition.rights`.
@@ -28,7 +38,19 @@ struct PermittedLogs: Sendable {
 
   /// Only its full name selects a queue.
   func contains(_ log: LogLabel) -> Bool {
-    (!log.belongsToQueue || selection.names.contains(log.name)) && contains(log.name)
+    let (word, bit): (UInt64, UInt64) = (log.id / 64, 1 << (log.id % 64))
+    return answers.words.withLock { words in
+      var bits: (known: UInt64, permitted: UInt64) = words[word] ?? (0, 0)
+      if bits.known & bit == 0 {
+        bits.known |= bit
+        if !log.belongsToQueue || selection.names.contains(log.name), contains(log.name) {
+          bits.permitted |= bit
+        }
+        if words.count >= Answers.maxWords { words = [:] }
+        words[word] = bits
+      }
+      return bits.permitted & bit != 0
+    }
   }
 
   /// The logs that leave the read at `position`, and those that join it without their earlier records. Names only logs that

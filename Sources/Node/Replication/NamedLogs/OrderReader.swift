@@ -63,6 +63,8 @@ package final class OrderReader<D: Disk> {
     let index: UInt64
     /// The default log's offsets.
     let offsets: Range<UInt64>
+    /// Covers the wanted logs, so that looking for their starts takes no time for others.
+    package var wanted: TopicList?
 
     package init(_ named: LogTable, index: UInt64, default offsets: Range<UInt64>) {
       self.named = named
@@ -181,7 +183,15 @@ package final class OrderReader<D: Disk> {
       let index: UInt64 = min(logs.index, last) + 1
       if counts(logs.offsets, index) { try body(nil, logs.offsets, index) }
     }
-    for log in first.map({ [logs.named.trimmed(fromEntry: $0)].joined() }) ?? logs.named.all {
+    var candidates: [NamedLog]? = logs.wanted.flatMap {
+      logs.named.few(named: $0.names, orWith: $0.prefixes)
+    }
+    if let first {
+      candidates =
+        candidates?.filter { $0.isTrimmed(fromEntry: first) }
+        ?? logs.named.trimmed(fromEntry: first)
+    }
+    for log in candidates.map({ [$0].joined() }) ?? logs.named.all {
       let isEmptied = log.offsets.isEmpty && log.parts.lastEntry != nil
       let isVague = isEmptied || log.start.lacksPart && assumesLatest
       let index = isVague ? log.parts.lastEntry ?? 0 : log.start.index
@@ -315,14 +325,18 @@ package final class OrderReader<D: Disk> {
     let lastPartial: UInt64 = reader.firstWholeEntry - 1
     let isChecked: Bool = checked.take().map { $0 == (position, logs.index) } ?? false
     let isPartial: Bool = isChecked && position.index <= min(last, lastPartial)
+    if isPartial { last = min(last, lastPartial) }
     var scan: EntryScan = EntryScan(
-      from: position.index, through: isPartial ? min(last, lastPartial) : last, asOf: logs.index,
-      isPartial: isPartial)
-    if let only { scan.only = { only.logs(in: logs.named) } }
+      from: position.index, through: last, asOf: logs.index, isPartial: isPartial)
+    if let only {
+      scan.ids = { [last] in only.ids(through: last, in: logs.named, asOf: logs.index) }
+    }
     let wantsDeleted: Bool = !isPartial && only == nil
-    var known: (id: UInt64, log: NamedLog?) = (0, nil)
-    func named(_ id: UInt64) -> NamedLog? {
-      if id != known.id { known = (id, logs.named[id: id]) }
+    var known: (id: UInt64?, log: ScannedLog?) = (nil, nil)
+    func log(_ id: UInt64) -> ScannedLog? {
+      if id != known.id {
+        known = (id, id == 0 ? ScannedLog(defaultWith: logs.offsets) : logs.named.scanned(id: id))
+      }
       return known.log
     }
     defer {
@@ -330,26 +344,35 @@ package final class OrderReader<D: Disk> {
       // The disk lacks records that `skipRemoved` has taken for live.
       if let needed = scan.neededEntry { position.deletedAsOf = needed }
     }
-    try reader.scan(&scan) { id in
-      id == 0 ? isWanted(.default) : named(id).map { isWanted(LogLabel($0)) } ?? wantsDeleted
-    } _: { (run) throws(CommitLogError) in
-      position.advance(to: run.entry)
-      let log: NamedLog? = named(run.log)
-      guard run.log == 0 || log != nil else {
-        position.deletedAsOf = logs.index
-        passDeleted(run.log, run.entry, Int(run.recordsBefore)..<Int(run.recordsBefore + run.count))
-        return true
+    var (scans, hasFound): (Int, Bool) = (0, false)
+    repeat {
+      if let only, only.isWorthSearching(in: logs.named, afterScans: scans) {
+        scan.only = { only.logs(in: logs.named) }
       }
-      return try offer(run, of: log, at: &position, isPartial: isPartial, logs, take)
-    }
+      try reader.scan(&scan) { id in
+        log(id).map { isWanted($0.label) } ?? wantsDeleted
+      } _: { (run) throws(CommitLogError) in
+        hasFound = true
+        position.advance(to: run.entry)
+        guard let owner = log(run.log) else {
+          position.deletedAsOf = logs.index
+          let first = Int(run.recordsBefore)
+          passDeleted(run.log, run.entry, first..<first + Int(run.count))
+          return true
+        }
+        return try offer(run, of: owner, at: &position, isPartial: isPartial, take)
+      }
+      scans += 1
+    } while only != nil && scan.only == nil && !hasFound && scan.next <= last
+      && scan.neededEntry == nil
   }
 
   /// Passes the records of `whole` that are neither behind the position nor deleted to `take`, and moves past those taken.
   /// Returns whether that were all.
   /// - Parameter isPartial: whether the entry is. Then `skipRemoved` needs the starts of the logs at each step.
   private func offer(
-    _ whole: EntryRun, of log: NamedLog?, at position: inout OrderPosition, isPartial: Bool,
-    _ logs: Logs, _ take: (Found) -> Int?
+    _ whole: EntryRun, of log: ScannedLog, at position: inout OrderPosition, isPartial: Bool,
+    _ take: (Found) -> Int?
   ) throws(CommitLogError) -> Bool {
     let (count, before) = (Int(whole.count), Int(whole.recordsBefore))
     var passed = max(0, Int(position.record) - before)
@@ -357,7 +380,7 @@ package final class OrderReader<D: Disk> {
       passed = max(passed, whole.count(before: cursor))
     }
     guard passed < count else { return true }
-    let offsets = log?.offsets ?? logs.offsets
+    let offsets = log.offsets
     let skipped = max(passed, whole.count(before: offsets.lowerBound))
     let next = whole.offset(after: skipped)
     var place = position
@@ -366,30 +389,22 @@ package final class OrderReader<D: Disk> {
       let start = position.starts[known].offset
       lost = min(UInt64(skipped - passed), next - min(next, start))
       // The entry may become partial while the position is in it, and then lack the record before the start.
-      let deletedEntry: UInt64 = log.map(Self.lastPossiblyDeletedEntry) ?? 0
-      if !isPartial, whole.offset(after: 0) >= start, whole.entry > deletedEntry {
+      if !isPartial, whole.offset(after: 0) >= start, whole.entry > log.lastPossiblyDeletedEntry {
         place.starts.remove(at: known)
       }
     }
     guard skipped < count || lost > 0 else { return true }
     var hasTakenAll = false
-    try reader.withRecords(of: whole, from: next, without: log?.removed ?? DeletionVector()) {
-      run in
+    try reader.withRecords(of: whole, from: next, without: log.removed) { run in
       guard run.count > 0 || lost > 0 else { return hasTakenAll = true }
       place.record = UInt32(before + whole.count(before: run.firstOffset))
       let found = Found(
-        log: LogLabel(log), partitions: log?.partitions ?? 0, offsets: offsets,
+        log: log.label, partitions: log.partitions, offsets: offsets,
         lostOffsets: next - lost..<next, run: run,
         position: place, part: whole.position)
       guard let taken = take(found) else { return }
       (position, hasTakenAll) = (found.position(after: taken), taken == run.count)
     }
     return hasTakenAll
-  }
-
-  /// The last entry in which `skipRemoved` may suspect deleted records of a log, whatever packing removes.
-  private static func lastPossiblyDeletedEntry(of log: NamedLog) -> UInt64 {
-    if let place = log.lastDeleted { return place.entry }
-    return log.start.lacksPart ? UInt64.max : log.start.index
   }
 }

@@ -27,7 +27,7 @@ extension LogSet {
         }))
   }
 
-  init(ascending logs: some Sequence<UInt64>) {
+  package init(ascending logs: some Sequence<UInt64>) {
     ids = DeletionVector(logs.lazy.map { .init($0..<$0 + 1, bytes: 0) })
   }
 }

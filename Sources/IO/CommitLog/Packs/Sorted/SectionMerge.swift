@@ -84,7 +84,10 @@ extension PackLoader {
     do throws(CommitLogError) {
       var merge: SectionMerge = SectionMerge()
       let last: UInt64 = try collect(
-        entries, of: logs, section, pack, min(maxBytes, 16 << 20), into: &merge)
+        entries, of: logs, section, pack, min(maxBytes, MergedEntries.maxBytes), into: &merge)
+      if maxBytes == .max {
+        bytes.reserveCapacity(merge.items.reduce(bytes.count) { $0 + Piece.size + Int($1.bytes) })
+      }
       for item in merge.items {
         if item.index > index {
           guard bytes.count < maxBytes else { return item.index - 1 }

@@ -15,11 +15,13 @@ struct SlotScan: Sendable {
 
   let source: GroupSource
   let key: SharedChunks.Key
+  private let list: TopicList?
   private let core: LogServiceCore
   private let eventLoop: any EventLoop
 
   init(_ group: ConsumerGroup, on loop: ServiceLoop) {
     source = group.source
+    list = source.log == nil ? TopicList(names: source.names, prefixes: source.prefixes) : nil
     key = SharedChunks.Key(group: group.id, startedAsOf: group.startedAsOf)
     (core, eventLoop) = (loop.core, loop.eventLoop)
   }
@@ -69,7 +71,8 @@ struct SlotScan: Sendable {
     -> SlotChunk?
   {
     let committed = core.runner.logs
-    let logs = core.runner.readable(committed)
+    var logs = core.runner.readable(committed)
+    logs.wanted = list
     let first = max(1, GroupPosition.index(position))
     let start = min(position, Self.position(first))
     var place = OrderPosition(index: first)
@@ -107,7 +110,7 @@ struct SlotScan: Sendable {
 
   /// The source as a list; nil if all entries have to be read, also because no links lead to the records of a deleted log.
   private func topics(from index: UInt64, _ logs: CommittedLogs) -> TopicList? {
-    guard let list = TopicList(names: source.names, prefixes: source.prefixes) else { return nil }
+    guard let list else { return nil }
     let forgotten = logs.deletions.forgotten(ofGroup: key.group)
     let hasDeleted =
       forgotten.index > key.startedAsOf && forgotten.lastIndex >= index
