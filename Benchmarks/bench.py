@@ -48,6 +48,7 @@ BENCHMARKS: dict[str, Benchmark] = {
     "events": Benchmark("histories and guards beside JetStream and PostgreSQL, which must be installed", "loads/event_rows.py",
                         (EVENT_PEERS,), {"OLD": "--old"}),
     "logs": Benchmark("100,000 named logs", "drivers/logs.sh"),
+    "many": Benchmark("prefixes, replays, lists and idle queues among thousands of logs", "loads/many_rows.py"),
     "bursts": Benchmark("bursts of writes to 90,000 logs", "loads/measure_bursts.py"),
     "streams": Benchmark("the HTTP port", "loads/measure_streams.py"),
     "text": Benchmark("JSON and base64 on the command line and over HTTP", "loads/text_rows.py", folders={"OLD": "--old"}),

@@ -6,6 +6,7 @@
 # ci:
 # long:
 
+import concurrent.futures
 import sys
 
 from harness import checks, servers
@@ -64,9 +65,8 @@ def consumers_of_a_topic_read_only_that_topic(server, client):
 @check
 def a_consumer_of_many_logs_skips_a_long_gap(server, client):
     names = [f"many-{number}" for number in range(300)]
-    client.create("gap")
-    for name in names:
-        client.create(name)
+    with concurrent.futures.ThreadPoolExecutor(16) as pool:
+        list(pool.map(client.create, ["gap", *names]))
     values, noise = numbers(0, len(names) + 1), request("gap", bytes(256 << 10))
     client.produce_all(*map(request, names, values))
     for _ in range(64):
