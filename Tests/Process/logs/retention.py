@@ -8,10 +8,12 @@ import time
 
 import grpc
 
-from harness import checks, servers
+from harness import checks, clusters, servers
 from harness.checks import equal, true, within
 from harness.clients import stubs
+from harness.clients.logclient import Client
 from harness.clients.stubs import expect, log_pb2, log_pb2_grpc
+from harness.operations import wallclocks
 from harness.storage.ext4 import MOUNT, namespace, namespace_possible
 
 MIB = 1 << 20
@@ -134,6 +136,31 @@ def retention_frees_a_full_disk(workspace):
                 acknowledged += 1
         print(f"{acknowledged} records of 200 kB on 16 MiB, {refused} refusals")
     equal(server.terminate(), 0, "exit code")
+
+
+@check
+def a_corrected_clock_expires_nothing_early_when_a_single_server_restarts(_):
+    with servers.Workspace() as workspace:
+        single = clusters.Cluster(workspace, 1, 1, flags=["--join-voters", "1"])
+        (node,) = single.nodes
+        wallclocks.prolong_certificates(workspace, ["ca", "root", node.id])
+        wallclocks.set_clock_error(node, -86_400)
+        client = Client(single.start().leader())
+        client.create("young", retention_ms=3_600_000)
+        client.create("counted", retention_records=1)
+        wallclocks.set_clock_error(node, 0)
+        client.produce("young", b"stays")
+
+        def await_retention():
+            last = client.produce("counted", b"", b"").offset + 1
+            within(30, lambda: client.offsets("counted")[0] == last, "retention has run")
+
+        await_retention()
+        equal(node.terminate(), 0, "exit code")
+        client = Client(single.start().leader())
+        for _ in range(3):
+            await_retention()
+        equal(client.read("young"), [b"stays"])
 
 
 def can_write(log, offset):

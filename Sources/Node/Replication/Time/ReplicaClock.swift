@@ -31,6 +31,14 @@ final class ReplicaClock {
   /// As in `ClusterTime`.
   var uncertainty: UInt64 { cluster.uncertainty }
 
+  /// By how many nanoseconds a new log time may be too early. The log's clock stays behind when a slow machine clock is
+  /// corrected.
+  var uncertaintyOfStamps: UInt64 {
+    guard cluster.distance == nil else { return cluster.uncertainty }
+    let (machine, log): (UInt64, UInt64) = (machineClock(), logClock())
+    return machine - min(machine, log)
+  }
+
   /// The time by which the delays of jobs begin and end.
   func jobClock(at now: Instant, voters: @autoclosure () -> [NodeID]) -> JobClock {
     if !Mutant.stampsByOwnClock.isOn, !Mutant.delaysBeginByClusterTime.isOn,

@@ -10,7 +10,8 @@ import Raft
 /// safe. But after a restart, and on a server that has caught up, it makes entries look much younger than they are. So the leader
 /// stores when log times were last in doubt, in `ReplicatedState.doubtedUntil`, and retention trusts them from then on.
 ///
-/// They are in doubt while the voters' clocks disagree about the time. A leader says so before it appends its first record.
+/// They are in doubt while the voters' clocks disagree about the time, or a single server ignores a jump of its clock. A leader
+/// says so before it appends its first record.
 /// They turn out to have been wrong when the time jumps ahead. With right clocks, neither happens, and nothing is appended.
 struct StampWatch {
   /// Whether the leader has yet to look in this term.
@@ -55,7 +56,8 @@ extension Replica {
 
   private func doubt(by watch: inout StampWatch, at now: Instant) -> UInt64 {
     let wanted: UInt64 = watch.doubt(
-      after: latest.doubtedUntil, time: time(at: now), uncertainty: clock.uncertainty, at: now)
+      after: latest.doubtedUntil, time: time(at: now), uncertainty: clock.uncertaintyOfStamps,
+      at: now)
     return latest.featureLevel >= FeatureLevel.version2 ? wanted : 0
   }
 }
