@@ -13,16 +13,17 @@ package struct IndexedLog: Sendable {
   let firstEntry: UInt64
   /// As in `NamedLog`.
   let lastDeleted: RunPlace?
+  let erasures: UInt64
 
   package init(_ log: NamedLog, of table: LogTable) {
     (parts, offsets, stableEnd) = (log.parts, log.offsets, log.stableEnd)
     open = log.stableEnd < log.offsets.upperBound ? OpenOffsets(in: log.id, of: table) : nil
-    (firstEntry, lastDeleted) = (log.start.index, log.lastDeleted)
+    (firstEntry, lastDeleted, erasures) = (log.start.index, log.lastDeleted, log.erasures)
   }
 
   package init(defaultLog offsets: Range<UInt64>) {
     (parts, self.offsets, stableEnd) = (.default, offsets, offsets.upperBound)
-    (open, firstEntry, lastDeleted) = (nil, 0, nil)
+    (open, firstEntry, lastDeleted, erasures) = (nil, 0, nil, 0)
   }
 
   /// How many records are deleted or removed. It never falls.

@@ -47,6 +47,9 @@ package final class KeyIndex: @unchecked Sendable {
     partition < cursors.count ? cursors[partition].nextOffset : 0
   }
 
+  /// Has the records of a partition mapped again. Until that is done, a key's offset may not be its last.
+  func rewind(_ partition: Int) { cursors[partition] = LogCursor(nextOffset: 0) }
+
   /// The record may be a tombstone, and may have been deleted or removed since.
   func lastOffset(of key: [UInt8]) -> UInt64? {
     key.withUnsafeBytes { lastOffset(ofBytes: $0) }

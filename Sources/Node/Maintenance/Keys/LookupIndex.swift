@@ -11,6 +11,8 @@ package final class LookupIndex: @unchecked Sendable {
     /// `IndexedLog.goneCount` at the last update, and when the index last had none of those records.
     var goneCount: UInt64 = 0
     var goneAtPurge: UInt64?
+    /// `IndexedLog.erasures` when its first record was mapped; nil before.
+    var erasures: UInt64?
     /// Whether a purge has dropped keys of deleted records, and `losses` does not say so yet.
     var isPurged: Bool = false
   }
@@ -75,6 +77,7 @@ package final class LookupIndex: @unchecked Sendable {
     guard noteLoss(in: partition, log, reader, reach: reach) else { return .wouldBlock }
     partitions[partition].goneCount = log.goneCount
     partitions[partition].goneAtPurge = partitions[partition].goneAtPurge ?? log.goneCount
+    partitions[partition].erasures = partitions[partition].erasures ?? log.erasures
     var progress: KeyIndex.Progress = try stable.update(
       from: reader, of: log.parts, as: partition, in: log.offsets.lowerBound..<log.stableEnd,
       maxRecords: maxRecords, reach: reach)
@@ -149,7 +152,19 @@ package final class LookupIndex: @unchecked Sendable {
     for number in partitions.indices {
       (partitions[number].goneAtPurge, partitions[number].isPurged) = (all[number]?.goneCount, true)
       queue.require(number)
+      if let log = all[number] { rewindIfErased(number, log) }
     }
+    return true
+  }
+
+  /// Unlike retention and compaction, an erasure can remove a key's last record and leave earlier ones, which the index has
+  /// forgotten. Has the partition mapped again if that may have happened, and returns whether it has.
+  @discardableResult
+  private func rewindIfErased(_ partition: Int, _ log: IndexedLog) -> Bool {
+    guard let known = partitions[partition].erasures, known != log.erasures else { return false }
+    (partitions[partition].erasures, tails[partition]) = (nil, nil)
+    stable.rewind(partition)
+    queue.require(partition)
     return true
   }
 
@@ -191,6 +206,8 @@ package final class LookupIndex: @unchecked Sendable {
         found.all.append(.init(partition: partition, log: log, offset: offset))
       } else if offset < log.offsets.lowerBound {
         found.losses.append(KeyMatches.Loss(in: partition, log, at: log.lastDeleted))
+      } else if rewindIfErased(partition, log) {
+        return nil
       }
     }
     found.all.sort { $0.partition < $1.partition }
