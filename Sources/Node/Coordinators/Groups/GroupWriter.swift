@@ -231,8 +231,9 @@ struct GroupWriter {
       guard let record = commit.steps[place].record, let letter = record.letter else { continue }
       let slot: Int = Int(commit.steps[place].slot)
       let isRemoved: Bool =
-        slot < group.slots.count && !group.slots[slot].isRedriving
-        && logs[record.log]?.removed.contains(record.offset) == true
+        slot < group.slots.count
+        && group.isRemoved(
+          (record.log, record.offset), at: commit.steps[place].to, of: group.slots[slot], in: logs)
       let name: String = letter.log
       let isWritable: Bool
       if let log = builder.existingLog(name == GroupSource.defaultLog ? nil : name) {

@@ -214,7 +214,10 @@ package struct GroupOperations: Sendable {
   }
 
   func waitingLetters(of group: ConsumerGroup) -> UInt64 {
-    group.letters.live(start: core.runner.logs.start).letterCount
+    let state: CommittedLogs = core.runner.logs
+    return group.letters.live(start: state.start).reduce(0) { sum, run in
+      sum + (state.named[id: run.log]?.removed ?? DeletionVector()).keptCount(in: run.offsets)
+    }
   }
 
   private func summary(

@@ -65,7 +65,9 @@ extension ConsumerGroup {
       $0 == 0 ? start.offset : logs[id: $0]?.offsets.lowerBound
     }
     for run in letters.queue + waiting {
-      needed[run.log] = min(run.offsets.lowerBound, needed[run.log] ?? .max)
+      let removed: DeletionVector = logs[id: run.log]?.removed ?? DeletionVector()
+      let first: UInt64 = removed.firstKept(from: run.offsets.lowerBound)
+      if run.offsets.contains(first) { needed[run.log] = min(first, needed[run.log] ?? .max) }
     }
   }
 }

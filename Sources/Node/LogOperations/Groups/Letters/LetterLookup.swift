@@ -15,6 +15,8 @@ struct LetterLookup {
   private var runs: ArraySlice<LetterRun>
   /// The place of the next letter.
   private(set) var place: UInt64
+  /// Whether the last call of `next` has passed deleted letters. Erased ones are no loss.
+  private(set) var hasPassedLoss: Bool = false
 
   init(_ letters: GroupLetters, from place: UInt64, _ lookup: SourceLookup) {
     self.lookup = lookup
@@ -49,18 +51,19 @@ struct LetterLookup {
     return slots
   }
 
-  /// Passes at least one place, and returns its letters. They are none if they were deleted, and nil at the queue's end.
+  /// Passes at least one place, and returns its letters. They are none if they were deleted or erased, and nil at the queue's end.
   mutating func next(limit: Int) throws(CommitLogError) -> [SourceLookup.Found]? {
     guard let run = runs.first else { return nil }
     let log: LogHandle? = LogHandle(id: run.log, asOf: lookup.state, in: lookup.runner)
     // By the replicated state: letters that only this server lacks are not lost.
     let start: UInt64 = lookup.state.start(ofLog: run.log) ?? .max
     let first: UInt64 = run.offsets.lowerBound
-    guard let log, start <= first else {
+    hasPassedLoss = log == nil || start > first
+    guard let log, !hasPassedLoss else {
       pass(min(start, run.offsets.upperBound) - first)
       return []
     }
-    // Compaction spares letters, but after a recovery they can have gaps.
+    // Compaction spares letters, but an erasure or a recovery can leave gaps.
     var (cursor, letters): (LogCursor, [Record]) = (LogCursor(nextOffset: first), [])
     _ = try lookup.reader().read(
       &cursor, of: log.parts, limit: min(log.offsets.upperBound, run.offsets.upperBound),

@@ -85,7 +85,7 @@ struct RedriveRead: Sendable {
     while page.reached < end, left.letters > 0, left.bytes > 0,
       let letters = try queue.next(limit: left.letters)
     {
-      guard page.reached == start || letters.isEmpty != page.lost.isEmpty else { break }
+      guard page.reached == start || queue.hasPassedLoss != page.lost.isEmpty else { break }
       for found in letters {
         let size: Int = found.letter(to: "").bytes
         left = (left.letters - 1, left.bytes - size)
@@ -98,7 +98,7 @@ struct RedriveRead: Sendable {
         page.found.append(found)
       }
       page.reached = min(end, queue.place)
-      if letters.isEmpty { page.lost = start..<page.reached }
+      if queue.hasPassedLoss { page.lost = start..<page.reached }
     }
     return page
   }
