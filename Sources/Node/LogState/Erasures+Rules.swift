@@ -69,6 +69,11 @@ extension Erasures {
     open.removeAll { (1...change.finished).contains($0.sweep) }
   }
 
+  /// For a cluster from a backup, which begins a prefix of its own. The names of two prefixes cannot be compared.
+  mutating func forgetRestorePoints() {
+    for place in sweeps.indices { sweeps[place].manifest = "" }
+  }
+
   /// Whether a sweep that begins at this time serves the erasure. Another one's haste must not take its tombstones away
   /// before caches have had a day to read them.
   package static func isReady(_ erasure: ErasureState, at time: UInt64) -> Bool {

@@ -243,6 +243,7 @@ package struct ReplicatedState: Sendable {
       // Checkpoints without a manifest lack this number, so the servers may differ in it.
       if bucket.index == 0 { lastChange = entry.header.index - 1 }
       bucket = new
+      if new.manifest.isEmpty { erasures.forgetRestorePoints() }
     } else if !entry.body.isEmpty {
       lastChange = entry.header.index
     }

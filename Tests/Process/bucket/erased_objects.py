@@ -8,6 +8,8 @@ import sys
 
 from harness import checks, servers
 from harness.bucket import buckets
+from harness.bucket.evictedclusters import running, save
+from harness.bucket.restorepoints import offline
 from harness.bucket.uploading import status
 from harness.checks import equal, within
 from harness.clients.erasing import await_finish, await_pending, erase, event, expect_on, secret, stored, write
@@ -57,12 +59,34 @@ def no_object_keeps_erased_bytes_even_of_evicted_records(cluster, bucket):
     cluster.client("bucket", "verify")
 
 
+@check
+def a_cluster_from_a_backup_finishes_the_open_sweep_in_its_own_prefix(_, shared):
+    words = [secret("key"), secret("value")]
+    with servers.Workspace() as workspace:
+        first, second, backup = shared.store.bucket(), shared.store.bucket(), workspace.path / "backup"
+        with running(first) as former:
+            save(former, b"")
+        source = kafkas.cluster(workspace, *first.flags(interval="300ms", keep="1d"), count=1)
+        client = Client(source.leader())
+        client.create("people")
+        write(client, "people", event(*words), event(b"bob", b"1"))
+        source.client("bucket", "take-over", "--yes")  # its manifests then have higher names than those of a new prefix
+        await_pending(client, erase(client, "people", keys=words[:1], now=True).erasure, "", "bucket discard")
+        source.client("backup", str(backup))
+        with servers.Workspace() as other:
+            copy = kafkas.Cluster(other, 1, second.flags(interval="300ms", keep="0s"))
+            offline("restore", backup, "--data-dir", copy.nodes[0].data)
+            client = Client(copy.start().leader())
+            await_finish(client)
+            equal((stored(client, "people"), remnants.in_bucket(words, second)), ([(1, b"bob", b"1")], {}))
+
+
 def main():
     checks.give_up_after(300)
     with servers.Workspace() as workspace, buckets.Store(workspace) as store:
         bucket = store.bucket()
         flags = bucket.flags(interval="300ms", keep="3s", local_bytes="0", check_rate="0")
-        return check.run(kafkas.cluster(workspace, "--storage-segment-bytes", "1MiB", *flags), bucket)
+        return check.run(kafkas.cluster(workspace, "--storage-segment-bytes", "1MiB", *flags), bucket, only=sys.argv[1:])
 
 
 if __name__ == "__main__":
