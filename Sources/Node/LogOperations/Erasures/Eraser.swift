@@ -12,7 +12,7 @@ import Terms
 ///
 /// A pass searches the logs up to their present ends, and removes what it has found. Records can arrive meanwhile, also
 /// dead letters that are copies of those found. So passes go on until one finds nothing, but in each log only up to where it
-/// ended when its records were removed. No record from before that entry stays, and none after it goes.
+/// ended when a pass had first removed records from it. No record from before that stays, and none after it goes.
 struct Eraser {
   /// The records that a pass has found in one log.
   private struct Finding {
@@ -201,6 +201,10 @@ struct Eraser {
           metadata: [("limit", "\(limit)")])
       case nil: throw OperationError(core.runner.failure(of: outcome) ?? .noLeader)
       }
+    }
+    // The records of a later step may have got dead letters in the log of an earlier one. Tombstones must not be found.
+    for finding in found where steps.count > 1 && !finding.log.compacts {
+      reached[finding.log.id] = core.runner.log(id: finding.log.id)?.offsets.upperBound
     }
     ends.merge(reached) { first, _ in first }
   }
