@@ -11,6 +11,7 @@ import ReplicaRunner
 import HTTPFrontend
 import Joining
 import Replication
+import LogAPI
 import LogOperations
 import LogState
 import Maintenance
@@ -360,10 +361,17 @@ package final class Agent: Sendable {
     async
   {
     let split = SplitCheck(seeds: configuration.seeds, runner) { alarms.replace(.seeds, with: $0) }
-    let surroundings = Task { [gate, endpoint, slot] in
+    let surroundings = Task { [gate, endpoint, slot, logger] in
       async let seeds: Void = split.run(endpoint)
       async let erasures: Void? = (try? slot.current.get())?.core.keepErasures {
         alarms.replace(.erasures, with: $0)
+      } onFinish: {
+        logger.notice(
+          "an erasure is finished",
+          metadata: [
+            "id": "\($0.id)", "log": "\($0.log)", "subject": "\($0.subject)",
+            "records": "\($0.records)",
+          ])
       }
       var check = SurroundingsCheck(runner, alarms) {
         gate.rulesHash

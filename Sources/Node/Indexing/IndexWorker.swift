@@ -92,6 +92,10 @@ package final class IndexWorker<D: Disk> {
     case .again: queue.append(id)
     case .rest: resting.append(id)
     }
+    if let left = sweep?.left {
+      let isStuck: Bool = resting.contains(where: left.contains)
+      indexes.sweeps.withLock { $0.isStuck = isStuck }
+    }
     return .worked
   }
 
@@ -126,7 +130,7 @@ package final class IndexWorker<D: Disk> {
 
   private func beginSweep(in logs: LogTable, asOf entry: UInt64) {
     guard sweep == nil, undecided?.isEmpty == true,
-      case let (wanted, done) = indexes.sweeps.withLock({ $0 }),
+      case let (wanted, done, _) = indexes.sweeps.withLock({ $0 }),
       wanted != done, wanted <= entry, let stored = try? indexes.logsWithStoredFiles()
     else { return }
     // A merge goes by the state at its start.

@@ -41,7 +41,8 @@ package final class TermIndexes<D: Disk>: Sendable {
   private let state: Mutex<State> = Mutex(State())
   private let changes: Mutex<Changes> = Mutex(Changes())
   /// The entry as of which the files are to have no row of a record that is gone, and the last one for which that was done.
-  let sweeps: Mutex<(wanted: UInt64, done: UInt64)> = Mutex((0, 0))
+  /// The work is stuck while a log that it needs rests.
+  let sweeps: Mutex<(wanted: UInt64, done: UInt64, isStuck: Bool)> = Mutex((0, 0, false))
   /// By log, the files from before the start that no index has loaded; nil until they are listed. Held while an index is
   /// opened or dropped, which waits for the disk.
   private let stored: Mutex<[UInt64: [IndexFileName]]?> = Mutex(nil)
@@ -65,13 +66,13 @@ package final class TermIndexes<D: Disk>: Sendable {
 
   /// Has the worker drop the rows of all records that are gone as of this applied entry, since a row tells whether a key was there.
   /// Returns the entry as of which that is done.
-  package func sweep(asOf entry: UInt64) -> UInt64 {
-    let done: UInt64 = sweeps.withLock { sweeps in
+  package func sweep(asOf entry: UInt64) -> (done: UInt64, isStuck: Bool) {
+    let (done, isStuck): (UInt64, Bool) = sweeps.withLock { sweeps in
       sweeps.wanted = entry
-      return sweeps.done <= entry ? sweeps.done : 0
+      return (sweeps.done <= entry ? sweeps.done : 0, sweeps.isStuck)
     }
     if done < entry { noteChanges(of: []) }
-    return done
+    return (done, isStuck)
   }
 
   /// Nil stands for all logs, as at the first call.

@@ -2,7 +2,7 @@ import Indexing
 import CommitLog
 package import ClusterProtocol
 import Coordinators
-import LogAPI
+package import LogAPI
 import LogState
 import Protobuf
 import ReplicaAccess
@@ -37,7 +37,9 @@ extension MethodCall {
   {
     try requireLeader()
     guard await core.runner.linearizableEnd() != nil,
-      let erasures = await core.runner.readState(\.erasures)
+      let (erasures, isKept) = await core.runner.readState({
+        ($0.erasures, $0.histories.hasEntry(numbered: request.id, before: $0.tail.nextIndex))
+      })
     else { throw .noLeaderToAsk }
     let seesAll: Bool = caller.permits("cluster.read", LogName.default)
     let wanted: [ErasureState] = erasures.open.filter {
@@ -50,6 +52,11 @@ extension MethodCall {
     // To a client that waits for this erasure, its absence would say that it is finished.
     guard request.id == 0 || shown.count == wanted.count else {
       throw .aclDenied(subject: caller.subject, action: "cluster.read", object: LogName.default)
+    }
+    guard request.id == 0 || isKept || !wanted.isEmpty else {
+      throw .positionMismatch(
+        "this cluster has had no erasure \(request.id), or a restore or a recovery has undone it: erase the records again"
+      )
     }
     var response: ListErasuresResponse = ListErasuresResponse()
     guard !shown.isEmpty else { return response }
@@ -77,18 +84,20 @@ extension ErasureInfo {
 
 extension LogServiceCore {
   /// Begins and finishes sweeps while this server leads, until the task is cancelled.
-  /// - Parameter raise: gets the alarms about erasures whenever they change.
-  package func keepErasures(raise: ([ServerAlarm]) -> Void) async {
+  /// - Parameters:
+  ///   - raise: gets the alarms about erasures whenever they change.
+  ///   - onFinish: gets each erasure that this server has finished.
+  package func keepErasures(raise: ([ServerAlarm]) -> Void, onFinish: (ErasureInfo) -> Void) async {
     var raised: [ServerAlarm] = []
     while (try? await Task.sleep(for: .seconds(1))) != nil {
-      let alarms: [ServerAlarm] = runner.isLeader ? await advanceErasures() : []
+      let alarms: [ServerAlarm] = runner.isLeader ? await advanceErasures(onFinish) : []
       if alarms.map(\.message) != raised.map(\.message) { raise(alarms) }
       raised = alarms
     }
   }
 
   /// A request that fails is made again next time.
-  private func advanceErasures() async -> [ServerAlarm] {
+  private func advanceErasures(_ onFinish: (ErasureInfo) -> Void) async -> [ServerAlarm] {
     guard let (erasures, logTime) = await runner.readState({ ($0.erasures, $0.tail.lastLogTime) })
     else { return [] }
     let time: UInt64 = max(clock(), logTime)
@@ -97,6 +106,11 @@ extension LogServiceCore {
     }
     if !erasures.sweeps.isEmpty, let request = await cluster.sweepSurvey().request(for: erasures) {
       _ = await runner.request(.coordinated(request), by: nil)
+      if let left: Set<UInt64> = await runner.readState({ Set($0.erasures.open.map(\.id)) }) {
+        for erasure in erasures.open where !left.contains(erasure.id) {
+          onFinish(ErasureInfo(erasure))
+        }
+      }
     }
     guard case let late = erasures.open.count(where: { $0.deadline < time }), late > 0 else {
       return []
@@ -109,10 +123,11 @@ extension LogServiceCore {
 
   /// Takes back a report's claim that the files are clean, until the indexes are clean too.
   package func addIndexes(to report: inout ServerReport) {
-    guard report.sweptIndex > 0, case let swept = indexes.sweep(asOf: report.sweptIndex),
+    guard report.sweptIndex > 0, case let (swept, isStuck) = indexes.sweep(asOf: report.sweptIndex),
       swept < report.sweptIndex
     else { return }
     report.sweptIndex = swept
-    report.unswept = "index files wait to be rewritten, which needs free disk space"
+    report.unswept =
+      "index files are left" + (isStuck ? ", and the sweep lacks disk space or has failed" : "")
   }
 }

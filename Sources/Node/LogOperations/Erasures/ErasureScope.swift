@@ -34,15 +34,18 @@ struct ErasureScope {
     }
     let prefix: String = String(name.dropLast())
     guard LogName.isLogPrefix(prefix) else { throw .noSuchLog(name) }
-    if LogName.default.hasPrefix(prefix), state.defaultStart < state.defaultEnd,
-      caller.permits("truncate", LogName.default)
-    {
-      skipped.append(LogName.default)
-    }
+    let hasDefault: Bool =
+      LogName.default.hasPrefix(prefix) && caller.permits("truncate", LogName.default)
+    if hasDefault, state.defaultStart < state.defaultEnd { skipped.append(LogName.default) }
     var matching: [NamedLog] = []
     state.named.forEach(prefix) { log in
       matching.append(log)
       return true
+    }
+    // A typing error would look like success, too.
+    guard hasDefault || !matching.isEmpty else {
+      throw OperationError(
+        reason: .logNotFound, "no log matches \"\(name)\"", metadata: [("log", name)])
     }
     for log in matching { try require(log.name) }
     logs = matching.filter { !$0.isQueue }
