@@ -9,6 +9,7 @@
 import concurrent.futures
 import json
 import random
+import re
 import shutil
 import struct
 import sys
@@ -96,6 +97,8 @@ def a_sweep_leaves_no_byte_of_any_kind_of_log(cluster):
     expect_on(cluster.nodes, words, present=True)
 
     cluster.client("erase", "p.*", "--key", alice.decode(), "--yes", "--now", "--wait", timeout=120)
+    # The repeat has removed the tombstone of the first.
+    within(10, lambda: re.search(r'an erasure is finished.*"id":"\d+".*"records":"1"', cluster.leader().log()), "its log line")
     expect_on(cluster.nodes, words, present=False)
     for node in cluster.nodes:
         equal({log: stored(Client(node), log) for log in logs}, kept)
@@ -160,29 +163,111 @@ def readers_pass_the_gaps(cluster):
 
 
 @check
-def an_erased_dead_letter_is_not_redriven(cluster):
+def a_lookup_finds_the_record_before_an_erased_one(cluster):
     client = Client(cluster.leader())
-    for name in "r.source", "r.letters":
-        client.create(name)
-    write(client, "r.source", event(b"a", b"0"), event(b"b", b"1"), event(b"a", b"2"))
-    group = Group(client, "r").join("r.source", slots=1, dead_letter_log="r.letters")
-    for position in range(3):
+    for name, index in ("latest.plain", pb.TOGGLE_OFF), ("latest.indexed", pb.TOGGLE_ON):
+        client.create(name, index=index)
+        write(client, name, event(b"a", b"0"), event(b"a", b"1"), event(b"a", b"2", b"t"))
+
+        def latest(name=name):
+            return client.log.GetLatest(pb.GetLatestRequest(log=name, key=b"a"), timeout=HANG).record.value
+
+        equal(latest(), b"2")
+        erase(client, name, tags=[b"t"])
+        equal(latest(), b"1")
+        erase(client, name, offsets=[1])
+        equal(latest(), b"0")
+        erase(client, name, offsets=[0])
+        refused(latest, "KEY_NOT_FOUND", Code.NOT_FOUND)
+
+
+def with_letters(client, name, keys):
+    """A group that has given up a record with each of these keys."""
+    for log in f"{name}.source", f"{name}.letters":
+        client.create(log)
+    group = Group(client, name).join(f"{name}.source", slots=1, dead_letter_log=f"{name}.letters")
+    for position, key in enumerate(keys):
+        write(client, f"{name}.source", event(key, b"%d" % position))
         group.move(position, error="no", never_retry=True)
-    equal(erase(client, "r.*", keys=[b"a"]).records, 4)
-    group.own = group.call("HeartbeatGroup", member_id=group.own.member_id, takes_redrives=True)
+    return group
+
+
+def redrive(group):
+    """Returns when the group's slot works on the letters."""
+    group.call("HeartbeatGroup", member_id=group.own.member_id, takes_redrives=True)
     group.call("RedriveGroup", all=True)
+    while not (slot := group.beat()[0]).redrive_end:
+        group.move(slot.position, release=True)
+
+
+def handle_letters(group):
+    """The values that a worker gets until it is back at the source."""
     values = []
-    while (slot := group.call("HeartbeatGroup", member_id=group.own.member_id,
-                              takes_redrives=True).slots[0]).redrive_end or slot.release:
-        group.beat()
-        if not slot.redrive_end:
-            group.move(slot.position, release=True)
-            continue
-        read = group.stub.ReadRedriven(pb.ReadGroupRequest(group="r", slots=[0], positions=[slot.position]), timeout=HANG)
+    while (slot := group.beat()[0]).redrive_end and not slot.release:
+        read = group.stub.ReadRedriven(pb.ReadGroupRequest(group=group.name, slots=[0], positions=[slot.position]), timeout=HANG)
         values += [record.value for batch in read.batches for record in batch.records]
+        equal(list(read.losses), [], "the losses, at which a worker stops")
         true(read.positions[0] > slot.position, "the group does not pass an erased letter")
         group.move(read.positions[0])
-    equal(values, [b"1"])
+    return values
+
+
+@check
+def an_erased_dead_letter_neither_waits_nor_is_redriven(cluster):
+    client = Client(cluster.leader())
+    group = with_letters(client, "r", [b"a", b"b", b"a"])
+    equal(erase(client, "r.*", keys=[b"a"]).records, 4)
+    equal(group.show().dead_letters_waiting, 1)
+    redrive(group)
+    equal(handle_letters(group), [b"1"])
+
+
+@check
+def an_erased_dead_letter_holds_no_records(cluster):
+    client = Client(cluster.leader())
+    with_letters(client, "held", [b"a"])
+    write(client, "held.letters", event(b"b", b"old"), event(b"b", b"new"))
+    client.update("held.letters", retention_records=1, retain_for_cursors=pb.TOGGLE_ON)
+    erase(client, "held.*", keys=[b"a"])
+    within(30, lambda: client.read("held.letters") == [b"new"], "retention")
+
+
+@check
+def a_group_passes_a_redriven_letter_that_blocks_it_and_is_erased(cluster):
+    client = Client(cluster.leader())
+    group = with_letters(client, "again", [b"a", b"b"])
+    redrive(group)
+    group.move(0, error="later", retry_after_ms=600_000)
+    true(group.beat()[0].paused, "the letter does not block the group")
+    equal(erase(client, "again.*", keys=[b"a"]).records, 2)
+    within(30, lambda: not group.beat()[0].paused, "the blocked group goes on")
+    equal(handle_letters(group), [b"1"])
+
+
+@check
+def a_running_record_that_fails_after_its_erasure_gets_no_letter(cluster):
+    client = Client(cluster.leader())
+    group = with_letters(client, "late", [])
+    write(client, "late.source", event(b"a", b"0"), event(b"b", b"1"))
+    equal(group.positions(), [0, 1])
+    erase(client, "late.*", keys=[b"a"])
+    equal(list(group.move(0, error="no", never_retry=True).dead_letter_slots), [])
+    equal((stored(client, "late.letters"), group.positions()), ([], [1]))
+
+
+@check
+def an_erasure_of_several_entries_finds_the_letters_between_them(cluster):
+    client = Client(cluster.leader())
+    group, count = with_letters(client, "many", [b"a"]), 20_000
+    for _ in range(4):
+        write(client, "many.source", *[event(b"a", b"")] * (count // 4))
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        erasing = pool.submit(erase, client, "many.*", keys=[b"a"])
+        for position in range(17_000, count):  # beyond the records of the first entry
+            if not erasing.done():
+                group.move(position, error="no", never_retry=True)
+        erasing.result()
+    equal(stored(client, "many.letters"), [])
 
 
 @check
@@ -221,7 +306,8 @@ def bad_requests_erase_nothing(cluster):
     invalid(lambda: erase(client, keys=[b"a"]), "name a log")
     invalid(lambda: erase(client, "b.*", offsets=[0]), "pattern")
     refused(lambda: erase(client, "b.open", offsets=[0, 1]), "OFFSET_OUT_OF_RANGE", Code.OUT_OF_RANGE)
-    refused(lambda: erase(client, "b.none", keys=[b"a"]), "LOG_NOT_FOUND", Code.NOT_FOUND)
+    for name in "b.none", "b.none*":
+        refused(lambda name=name: erase(client, name, keys=[b"a"]), "LOG_NOT_FOUND", Code.NOT_FOUND)
     cluster.client("erase", "b.topic", "--offset", "0", "--yes", code=12, says="b.topic@")
     cluster.client("erase", "default", "--key", "a", "--yes", code=1, says="erase --deleted")
     true("queue cancel" in expect(lambda: erase(client, "b.queue", keys=[b"a"]), Code.FAILED_PRECONDITION).message, "no advice")
