@@ -141,16 +141,17 @@ enum RecordLines {
 
   /// Only `term` marks a line of `distlog-client`. A "timestamp" may be a mistake for "time", in a line whose value is text.
   private static func members(of line: JSONPart) throws(OperationError) -> JSONMembers {
-    do {
-      return try line.members(
-        "value", "key", "headers", "time", "encoding", "offset", "hasEmptyKey", "hasNullValue",
-        "log", "partition", "position", "id", "delay", "at", "tags")
-    } catch {
-      guard try line.members(limit: 10).contains(where: { $0.name == "term" }) else { throw error }
+    let lacksTerm: Bool? = try? JSONSyntax.forEachMember(of: line.bytes) { name, _ in
+      !UnsafeRawBufferPointer(rebasing: line.bytes[name]).equals(#""term""#)
+    }
+    if lacksTerm == false {
       return try line.members(
         "value", "key", "headers", "timestamp", "timestampUnixNano", "term", "offset",
         "hasEmptyKey", "hasNullValue", "log")
     }
+    return try line.members(
+      "value", "key", "headers", "time", "encoding", "offset", "hasEmptyKey", "hasNullValue",
+      "log", "partition", "position", "id", "delay", "at", "tags")
   }
 
   static func header(_ name: String, _ value: [UInt8]) -> Header {
