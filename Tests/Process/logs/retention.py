@@ -144,7 +144,7 @@ def a_corrected_clock_expires_nothing_early_when_a_single_server_restarts(_):
         single = clusters.Cluster(workspace, 1, 1, flags=["--join-voters", "1"])
         (node,) = single.nodes
         wallclocks.prolong_certificates(workspace, ["ca", "root", node.id])
-        wallclocks.set_clock_error(node, -86_400)
+        wallclocks.set_clock_error(node, -86_400, with_test_clock=False)
         client = Client(single.start().leader())
         client.create("young", retention_ms=3_600_000)
         client.create("counted", retention_records=1)

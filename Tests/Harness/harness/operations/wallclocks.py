@@ -26,8 +26,11 @@ def prolong_certificates(workspace, names):
         path.write_bytes(authority.pem(new.sign(ca_key, hashes.SHA256())))
 
 
-def set_clock_error(node, seconds):
-    """At once, if this was called before its start. The test clock reads this one, so it is loaded first."""
+def set_clock_error(node, seconds, with_test_clock=True):
+    """At once, if this was called before its start. The test clock reads this one, so it is loaded first.
+
+    With the test clock, a single server follows a jump, which it would otherwise ignore until its next start.
+    """
     path = node.workspace.path / f"{node.id}.clock"
     path.touch()
     with path.open("r+b") as file:  # the server has mapped it
@@ -35,5 +38,5 @@ def set_clock_error(node, seconds):
     if f"DISTLOG_CLOCK_FILE={path}" in node.wrapper:
         return
     library = faults.compile_library(node.workspace.path, SUPPORT / "Probes/clock.c")
-    preloaded = ":".join(filter(None, [os.environ.get("LD_PRELOAD"), str(library)]))
+    preloaded = ":".join(filter(None, [with_test_clock and os.environ.get("LD_PRELOAD"), str(library)]))
     node.wrapper = ["env", f"DISTLOG_CLOCK_FILE={path}", f"LD_PRELOAD={preloaded}"]
