@@ -11,7 +11,6 @@ import ReplicaRunner
 import HTTPFrontend
 import Joining
 import Replication
-import LogAPI
 import LogOperations
 import LogState
 import Maintenance
@@ -363,16 +362,7 @@ package final class Agent: Sendable {
     let split = SplitCheck(seeds: configuration.seeds, runner) { alarms.replace(.seeds, with: $0) }
     let surroundings = Task { [gate, endpoint, slot, logger] in
       async let seeds: Void = split.run(endpoint)
-      async let erasures: Void? = (try? slot.current.get())?.core.keepErasures {
-        alarms.replace(.erasures, with: $0)
-      } onFinish: {
-        logger.notice(
-          "an erasure is finished",
-          metadata: [
-            "id": "\($0.id)", "log": "\($0.log)", "subject": "\($0.subject)",
-            "records": "\($0.records)",
-          ])
-      }
+      async let erasures: Void? = (try? slot.current.get())?.core.keepErasures(alarms, logger)
       var check = SurroundingsCheck(runner, alarms) {
         gate.rulesHash
       } queues: {

@@ -1,0 +1,20 @@
+import LogAPI
+import LogOperations
+import Logging
+import Observability
+
+extension LogServiceCore {
+  /// Runs the erasures until the task is cancelled. An operator learns of late ones by an alarm, and of finished ones by the log.
+  func keepErasures(_ alarms: OutsideAlarms, _ logger: Logger) async {
+    await keepErasures {
+      alarms.replace(.erasures, with: $0)
+    } onFinish: {
+      logger.notice(
+        "an erasure is finished",
+        metadata: [
+          "id": "\($0.id)", "log": "\($0.log)", "subject": "\($0.subject)",
+          "records": "\($0.records)",
+        ])
+    }
+  }
+}
