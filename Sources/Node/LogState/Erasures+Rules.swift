@@ -45,9 +45,17 @@ extension Erasures {
     return new
   }
 
+  /// False for an id that is yet to be given out, or whose erasure a restore or a recovery has undone.
+  package func hasHad(_ id: UInt64, _ histories: Histories) -> Bool {
+    lastIDs.first { $0 >= id }.map { histories.areOfOneHistory(id...$0) } ?? false
+  }
+
   /// - Parameter index: of the entry with the change.
-  package mutating func apply(_ change: ErasureChange, in index: UInt64) {
+  package mutating func apply(_ change: ErasureChange, in index: UInt64, _ histories: Histories) {
     if let erasure = change.erasure {
+      if erasure.id > lastIDs.last ?? 0 {
+        lastIDs = lastIDs.filter { !histories.areOfOneHistory($0...erasure.id) } + [erasure.id]
+      }
       let place: Int = (open.lastIndex { $0.id < erasure.id } ?? -1) + 1
       let replaces: Bool = place < open.count && open[place].id == erasure.id
       open.replaceSubrange(place..<place + (replaces ? 1 : 0), with: [erasure])

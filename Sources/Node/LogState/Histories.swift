@@ -123,11 +123,9 @@ package struct Histories: Equatable, Sendable {
   /// - Parameter index: an entry of the current history.
   package func number(of index: UInt64) -> UInt64 { current &+ index &- (list.last?.index ?? 0) }
 
-  /// Whether this is the number of an entry before `end`, and not of one that was given up.
-  package func hasEntry(numbered number: UInt64, before end: UInt64) -> Bool {
-    let own: History? = list.last { $0.id <= number }
-    let next: UInt64 = list.first { $0.id > number }?.index ?? end
-    return number - (own?.id ?? 0) < next - (own?.index ?? 0)
+  /// Whether no history begins between these numbers of entries.
+  func areOfOneHistory(_ numbers: ClosedRange<UInt64>) -> Bool {
+    !list.contains { $0.id > numbers.lowerBound && $0.id <= numbers.upperBound }
   }
 
   /// Whether a producer id was given out in an earlier history. It may have lost a transaction, so it can have no other.

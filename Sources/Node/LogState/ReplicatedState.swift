@@ -248,7 +248,7 @@ package struct ReplicatedState: Sendable {
       lastChange = entry.header.index
     }
     if all.doubtedUntil > 0 { doubtedUntil = all.doubtedUntil }
-    if let change = all.erasure { erasures.apply(change, in: entry.header.index) }
+    if let change = all.erasure { erasures.apply(change, in: entry.header.index, histories) }
     if let changes = all.access { access.apply(changes, at: entry.header.logTime) }
     for change in all.groups { groups.apply(change) }
     for change in all.sequences { sequences.apply(change) }

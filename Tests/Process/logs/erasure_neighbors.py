@@ -77,8 +77,6 @@ def backups_before_and_after_the_sweep_restore_to_the_same_records(workspace):
     client.truncate("", 1)
     waiting = erase(client, "people", keys=words[:1]).erasure
     source.client("backup", str(workspace.path / "before"))
-    for number in range(3):  # the entries that a restore appends take the next numbers
-        client.update("people", retention_records=100 + number)
     later = erase(client, deleted=True, now=True).erasure
     await_finish(client)
     source.client("backup", str(workspace.path / "after"))

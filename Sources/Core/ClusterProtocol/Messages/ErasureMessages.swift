@@ -60,6 +60,8 @@ package struct Erasures: TableDrivenMessage, Equatable {
   package var sweeps: [SweepState] = []
   /// The entry of the last sweep, which may be finished.
   package var lastSweep: UInt64 = 0
+  /// The id of the last erasure of each history that has had any, ascending.
+  package var lastIDs: [UInt64] = []
 
   package init() {}
 
@@ -68,6 +70,7 @@ package struct Erasures: TableDrivenMessage, Equatable {
     .messages(1, "open", \.open),
     .messages(2, "sweeps", \.sweeps),
     .uint64(3, "last_sweep", \.lastSweep),
+    .packed(4, "last_ids", \.lastIDs),
   ]
 }
 

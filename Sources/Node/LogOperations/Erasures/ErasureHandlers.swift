@@ -38,7 +38,7 @@ extension MethodCall {
     try requireLeader()
     guard await core.runner.linearizableEnd() != nil,
       let (erasures, isKept) = await core.runner.readState({
-        ($0.erasures, $0.histories.hasEntry(numbered: request.id, before: $0.tail.nextIndex))
+        ($0.erasures, $0.erasures.hasHad(request.id, $0.histories))
       })
     else { throw .noLeaderToAsk }
     let seesAll: Bool = caller.permits("cluster.read", LogName.default)
@@ -53,7 +53,7 @@ extension MethodCall {
     guard request.id == 0 || shown.count == wanted.count else {
       throw .aclDenied(subject: caller.subject, action: "cluster.read", object: LogName.default)
     }
-    guard request.id == 0 || isKept || !wanted.isEmpty else {
+    guard request.id == 0 || isKept else {
       throw .positionMismatch(
         "this cluster has had no erasure \(request.id), or a restore or a recovery has undone it: erase the records again"
       )
