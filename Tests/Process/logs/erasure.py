@@ -3,7 +3,7 @@
     erasure.py [CHECK ...]
 """
 
-# test: a_sweep_leaves_no_byte_of_any_kind_of_log => a_sweep_leaves_no_byte_of_any_kind_of_log
+# test: a_sweep_leaves_no_byte_of_any_kind_of_log
 # ci:
 
 import concurrent.futures

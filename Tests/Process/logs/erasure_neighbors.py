@@ -4,7 +4,7 @@
 """
 
 # ci:
-# long: scattered_marks_stop_neither_compaction_nor_transactions => scattered_marks_stop_neither_compaction_nor_transactions
+# long: scattered_marks_stop_neither_compaction_nor_transactions
 
 import sys
 

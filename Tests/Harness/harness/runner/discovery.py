@@ -5,6 +5,7 @@ for each function under `@check`. Comments at the start of a line give its runs;
 
     # test: --disk ext4                         a run of `make test`, with these arguments
     # ci: --rounds ${ROUNDS:-4} => all_rounds   a run of CI and of its area, which has to print these names, too
+    # test: a_check                             a run of only this check
     # long: --minutes 5                         a run of `make test-long`
     # bench: --rounds 20                        a run of `make bench ONLY=stalls`, where durations have targets
     # no test: `make test-upgrade` runs it      CI leaves it out
@@ -122,7 +123,9 @@ def runs_of(script, folder, tier):
     for line in re.findall(rf"^# {tier}:(.*)", text, re.M):
         line = re.sub(r"\$\{(\w+):-([^}]*)\}", lambda found: os.environ.get(found[1]) or found[2], line)
         arguments, _, names = line.partition("=>")
-        runs.append(Run(script, folder, shlex.split(arguments), declared + [name.strip() for name in names.split(",") if name]))
+        words = shlex.split(arguments)
+        chosen = [name for name in declared if name in words] or declared
+        runs.append(Run(script, folder, words, chosen + [name.strip() for name in names.split(",") if name]))
     return runs
 
 
