@@ -84,6 +84,7 @@ package final class ProduceRequestReader {
       if tag != .length(9), tag != .length(17) { try count(&fields) }
       switch tag {
       case .length(1):
+        try requireWholeFields(in: request)
         single.raw(try request.content())
         hasSingle = true
       case .length(8): scratch.bytes(8, try Self.text(&request, field: 8), always: true)
@@ -103,6 +104,17 @@ package final class ProduceRequestReader {
     guard hasSingle else { return }
     try single.withUnsafeBytes { (content) throws(ProtobufError) in
       try rewrite(1, record: WireReader(content, depth: WireReader.maxDepth - 1))
+    }
+  }
+
+  /// Checks the record that is next in a request. A field that is cut off would go on in the record that it is merged with.
+  private func requireWholeFields(in request: WireReader) throws(ProtobufError) {
+    var request: WireReader = request
+    var record: WireReader = try request.nested()
+    var (headers, fields): (Int, Int) = (0, 0)
+    while headers <= limits.headers, let tag = try record.next() {
+      if tag == .length(10) { headers += 1 } else { try count(&fields) }
+      try record.skip(tag)
     }
   }
 

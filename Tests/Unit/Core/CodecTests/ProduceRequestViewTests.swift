@@ -47,6 +47,10 @@ import Testing
     }
   }
 
+  @Test func `a field does not go on in the next record`() throws {
+    #expect(try !compare([0x0A, 3, 0x0A, 3, 65, 0x0A, 2, 0x20, 1], "a cut value"))
+  }
+
   @Test func `headers are stored in the common encoding, whatever encoding the client used`()
     throws
   {
