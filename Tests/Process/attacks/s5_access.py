@@ -13,8 +13,8 @@ from harness.checks import equal, true
 from harness.clients.stubs import health_pb2, log_pb2
 from harness.security import aclmodel, attack
 from harness.security.accessrules import (
-    ACTIONS, ADD, BACKUP, BUCKET, CHECK_ACCESS, CLOSE, COMMIT, CREATE, DELETE, DELETE_CURSOR, FINISH, GET_CURSOR, INIT, LATEST,
-    LIST, LIST_CURSORS, PROMOTE, REMOVE, RULES, STATUS, TRANSFER, WATCH, WHO_AM_I, request,
+    ACTIONS, ADD, BACKUP, BUCKET, CHECK_ACCESS, CLOSE, COMMIT, CREATE, DELETE, DELETE_CURSOR, ERASE, ERASURES, FINISH,
+    GET_CURSOR, INIT, LATEST, LIST, LIST_CURSORS, PROMOTE, REMOVE, RULES, STATUS, TRANSFER, WATCH, WHO_AM_I, request,
 )
 from harness.security.attack import GET_SERVERS
 from harness.security.method_actions import METHODS
@@ -24,13 +24,14 @@ SEED, POLICIES = 20261126, 60 if attack.LONG else 6
 # There is no server to add, promote, remove or transfer to. With the right to do so, the call fails with another error.
 CHANGES = (ADD, PROMOTE, REMOVE, TRANSFER)
 # With the right to call them, these fail with another error: there is no such server, cursor, key or bucket, or the default log stays.
-FAILING = (*CHANGES, DELETE_CURSOR, GET_CURSOR, CREATE, CLOSE, DELETE, LATEST, *BUCKET)
+FAILING = (*CHANGES, DELETE_CURSOR, GET_CURSOR, CREATE, CLOSE, DELETE, ERASE, LATEST, *BUCKET)
 # The right for any log is enough for these.
-FOR_ANY_LOG = (INIT, LIST)
+FOR_ANY_LOG = (INIT, LIST, ERASURES)
 # These are about the cluster, and need the right for the default log.
 FOR_THE_CLUSTER = (TRANSFER, BACKUP)
 # Requests without the name of a log that must exist. All logs have the same servers.
-NAMELESS = (GET_SERVERS, WATCH, STATUS, INIT, ADD, PROMOTE, REMOVE, FINISH, WHO_AM_I, CHECK_ACCESS, BACKUP, *BUCKET)
+NAMELESS = (GET_SERVERS, WATCH, STATUS, INIT, ADD, PROMOTE, REMOVE, FINISH, WHO_AM_I, CHECK_ACCESS, BACKUP, ERASURES,
+            *BUCKET)
 # These need the action `group` for the name in their first field. Tests/Process/groups/consumer_groups.py has their rights on logs.
 GROUPS = {f"/log.v1.Groups/{method.name}" for method in log_pb2.DESCRIPTOR.services_by_name["Groups"].methods}
 # Tests/Process/clients/client_transactions.py has the rights of these.
@@ -106,7 +107,7 @@ def access_decisions_agree_with_a_second_implementation(target):
                     def allows(name):
                         return not actions or any(aclmodel.allows(policy, subject.encode(), one, name.encode()) for one in actions)
                     expected = allows("default")
-                    if path in FOR_ANY_LOG and not expected and b", " + actions[0] in policy:
+                    if path in FOR_ANY_LOG and not expected and any(b", " + action in policy for action in actions):
                         continue
                     kinds[expected] += 1
                     for name in ("", "default"):
@@ -122,6 +123,8 @@ def access_decisions_agree_with_a_second_implementation(target):
                             right = right if expected else {PERMISSION_DENIED}
                         elif path == LIST_CURSORS and name.endswith("*"):  # a prefix; the right for any log is enough
                             right = {OK} if expected else {OK, PERMISSION_DENIED}
+                        elif path == ERASE and name.endswith("*"):  # without its right, the default log does not match
+                            right = {OK} if expected else {NOT_FOUND, PERMISSION_DENIED}
                         elif not re.fullmatch(r"[\w.-]{1,249}", name, re.ASCII) or name in (".", ".."):
                             right.add(PERMISSION_DENIED)
                         elif not allows(name):
@@ -187,7 +190,7 @@ def other_log_names_never_mean_the_default_log(target):
         for path in RULES:
             for name in ODD_NAMES if path not in NAMELESS else ():
                 status, _, _, messages = answer(connection, path, name)
-                if path == LIST or path == LIST_CURSORS and name.endswith("*"):  # a prefix
+                if path == LIST or path in (LIST_CURSORS, ERASE) and name.endswith("*"):  # a prefix
                     right = status == OK and messages == 1
                 else:
                     right = status in (NOT_FOUND, INVALID_ARGUMENT) and messages == 0

@@ -19,6 +19,7 @@ COMMIT, DELETE_CURSOR = "/log.v1.Cursors/CommitCursor", "/log.v1.Cursors/DeleteC
 GET_CURSOR, LIST_CURSORS = "/log.v1.Cursors/GetCursor", "/log.v1.Cursors/ListCursors"
 PRODUCE_ALL, CREATE = "/log.v1.Log/ProduceAll", "/log.v1.Logs/CreateLog"
 CLOSE, DELETE = "/log.v1.Logs/CloseLog", "/log.v1.Logs/DeleteLog"
+ERASE, ERASURES = "/log.v1.Logs/Erase", "/log.v1.Logs/ListErasures"
 RULES = {f"/log.v1.{method}": [action.encode() for action in actions] for method, actions in METHODS.items()
          if method.split("/")[0] not in SERVICES}
 ACTIONS = sorted({action for actions in RULES.values() for action in actions})
@@ -49,4 +50,6 @@ def request(path, name=""):
             PRODUCE_ALL: log_pb2.ProduceAllRequest(requests=[log_pb2.ProduceRequest(log=name, record=record)]),
             CREATE: log_pb2.CreateLogRequest(name=name, config=log_pb2.LogConfig(retention_records=-2)),
             CLOSE: log_pb2.CloseLogRequest(name=name), DELETE: log_pb2.DeleteLogRequest(name=name),
+            ERASE: log_pb2.EraseRequest(log=name or "default", keys=[b"x"], dry_run=True),
+            ERASURES: log_pb2.ListErasuresRequest(),
             WATCH: log_pb2.WatchServersRequest(log=name)}[path].SerializeToString()
