@@ -117,6 +117,8 @@ def valid_request(path, end, member):
         found.log, found.keys[:] = "limits-*", [b"limits"]
     elif method == "UpdateLog":
         found.name = "default"
+    elif method == "DeleteCursor":
+        found.log = "default"
     elif method == "GetLatest":
         found.key = b"limits"
     elif method == "Checksum":
