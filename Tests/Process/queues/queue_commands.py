@@ -113,7 +113,7 @@ def a_queue_is_created_changed_filled_and_deleted(cluster):
 def produce_gives_jobs_ids_and_times_or_writes_nothing(cluster):
     run(cluster, "queue create timed")
     run(cluster, "log create plain")
-    run(cluster, "produce --log absent --id a x", code=1, says="create it with `queue create`")
+    run(cluster, "produce --log absent --id a x", code=1, says="or `queue create`")
     run(cluster, "produce --log plain --delay 1h x", code=12, says="not a queue")
     run(cluster, "produce --log plain --frame json", text=b'{"value":""}\n{"value":"","id":"a"}\n', code=12, says="not a queue")
     run(cluster, "queue delete plain --yes", code=12, says="not a queue")
