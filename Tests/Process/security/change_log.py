@@ -140,6 +140,7 @@ def each_method_has_its_line_whether_it_is_forwarded_or_not(cluster):
         change_everything(cluster, lines, near, "forwarded")
         lines.call(near, "RemoveServer", far.id, id=far.id)
         lines.call(near, "AddServer", far.id, id=far.id, rpc_addr=far.address, role=pb.SERVER_ROLE_LEARNER)
+        cluster.await_brokers()  # storing its Kafka address is another change of the members
         cluster.client("cluster", "health", "--wait", "--lag", "0")
         lines.call(near, "PromoteServer", far.id, id=far.id)
         lines.call(near, "TransferLeadership", leader.id, to_id=leader.id)
