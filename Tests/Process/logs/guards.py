@@ -166,6 +166,8 @@ def a_duplicate_has_no_record_that_is_not_stored(_, name, client):
     for other in request(plain, new), request(plain, old, event(b"a")), request("", new), request(empty, old):
         conflict(lambda other=other: client.produce_all(other, request(log, named)), 1, "id")
     client.truncate(log, 1)
+    # The read makes a follower apply the truncation. Before, it finds the whole write, and rightly calls it stored.
+    equal(len(client.read(log)), 2)
     conflict(lambda: write(client, log, old, named), 1, "id")
     equal(list(write(client, log, named, old).record_offsets), [1, 2])
 
