@@ -11,6 +11,7 @@ import sys
 
 from harness import checks, clusters, servers
 from harness.checks import equal, within
+from harness.clients.erasing import await_pending, erase
 from harness.clients.logclient import Client, request
 from harness.storage.folderdamage import tear
 from harness.storage.offlinetools import distlogd
@@ -56,14 +57,19 @@ def with_holes(workspace):
     equal(leader.terminate(), 0)
     shutil.rmtree(other.data)
     earlier.rename(other.data)
-    for path in files(holed, "*.pack")[1:]:
-        path.unlink()
-    leader.flags = holed.flags = NO_ELECTION
-    cluster.start([leader, holed])
-    within(25, lambda: len(files(holed, "*.pack")) > 1 and "INCOMPLETE" not in alarms(holed), "the pack is fetched")
-    leader.kill()
-    holed.kill()
+    fetch_packs(cluster, holed, leader, kept=1)
     return cluster, holed, other
+
+
+def fetch_packs(cluster, holed, source, kept):
+    """Has a stopped server replace all but its first packs by those of another one, without getting any entry."""
+    for path in files(holed, "*.pack")[kept:]:
+        path.unlink()
+    source.flags = holed.flags = NO_ELECTION
+    cluster.start([source, holed])
+    within(25, lambda: len(files(holed, "*.pack")) > kept and "INCOMPLETE" not in alarms(holed), "the pack is fetched")
+    source.kill()
+    holed.kill()
 
 
 def expect_readable(node, names):
@@ -94,6 +100,32 @@ def deletions_are_repeated_after_accept_loss_and_accept_damage(workspace):
     plan = distlogd("recover", damaged.data, "--confirm", cluster_id, "--accept-damage")
     equal(sorted(re.findall(r"deleted  (\w+): .* before offset (\d+)", plan)), [("empty", "10"), ("short", "10")])
     expect_readable(damaged.start(), ["short", "empty"])
+
+
+@check
+def a_recovery_serves_no_empty_records_in_place_of_swept_ones(workspace):
+    cluster = clusters.Cluster(workspace, flags=FLAGS).start()
+    leader = cluster.leader(60)
+    holed, other = (node for node in cluster.nodes if node is not leader)
+    client = Client(leader)
+    values = [b"%d" % number for number in range(10)]
+    client.produce("", *values)
+    client.create("busy", retention_records=1)
+    for _ in range(20):
+        client.produce("busy", bytes(MIB // 4))
+    await_cleaning(cluster.nodes)
+    holed.kill()
+    client.truncate("", 4)
+    await_pending(client, erase(client, deleted=True, now=True).erasure, holed.id, "does not answer")
+    for node in other, leader:
+        equal(node.terminate(), 0)
+    fetch_packs(cluster, holed, leader, kept=0)
+
+    distlogd("recover", holed.data, "--confirm", distlogd("recover", holed.data, code=10).split()[1])
+    holed.flags = FLAGS
+    client = Client(holed.start())
+    within(60, lambda: client.offsets("default") == (4, 10), "the truncation is repeated")
+    equal(client.read("default"), values[4:])
 
 
 if __name__ == "__main__":

@@ -60,6 +60,12 @@ package struct Piece: Sendable {
 
   /// The offsets whose records the piece has, from its bytes.
   package func storedOffsets(in bytes: UnsafeRawBufferPointer) -> [Range<UInt64>] {
+    if part.log == 0 {
+      // The empty records that a sweep has left in place of deleted ones have no term (`LiveRecords.rest`).
+      var (start, position): (UInt64, Int) = (part.baseOffset, 0)
+      while RecordFormat.read(content(in: bytes), &position)?.term == 0 { start += 1 }
+      return start < part.endOffset ? [start..<part.endOffset] : []
+    }
     guard part.isCut else { return [part.offsets] }
     let records: StoredRecords = StoredRecords(
       RecordRun(content(in: bytes), part.offsets, count: Int(part.storedCount)))

@@ -127,7 +127,7 @@ struct HoleSearch<D: Disk> {
       let (faults, isPacked): (Int, Bool) = (unreadable.count, next < engine.firstIndex)
       do throws(CommitLogError) {
         let read = try reader.read(next...last) { part in
-          if isPacked, part.log != 0 { return tracks[part.log] != nil }
+          if isPacked { return tracks[part.log] != nil }
           tracks[part.log]?.found(part.offsets, afterFaults: faults)
           return false
         }
