@@ -6,6 +6,8 @@ import Replication
 struct SweepProgress {
   /// The sweep that needs a restore point without dead records; 0 if none does.
   var wanted: UInt64 = 0
+  /// Whether any sweep is unfinished.
+  var isOpen: Bool = false
   /// By object: the entry as of which it has no dead record.
   var checked: [ObjectName: UInt64] = [:]
   /// The objects that still had dead records after they were rewritten.

@@ -210,7 +210,14 @@ struct Ownership<D: Disk> {
   private func open(as number: UInt64) -> Step<D> {
     let isOwn: Bool = committed?.owner == number
     session.exclusion = nil
+    session.sweep.status = BucketSweep()
     return inheritance.find(isOwn: isOwn) { found in
+      // Salvaged objects can be from before a sweep. This entry has it look at the bucket again.
+      if found.salvaged != nil, session.sweep.isOpen, session.state.isOwned {
+        var state: BucketState = session.state
+        state.isOwned = false
+        return .commit(state, then: { open(as: number) })
+      }
       let proceed: Step<D>.Next = {
         (session.owner, session.manifest) = (number, found.manifest)
         (session.unlisted, session.givenUp) = (found.salvaged, found.givenUp)

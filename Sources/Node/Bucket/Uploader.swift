@@ -186,6 +186,7 @@ package final class Uploader<D: Disk> {
     if !suspects.isEmpty { schedule.suspect(exchange(&suspects, with: [])) }
     (session.isAwaited, session.isUrgent) = (replica.needsUpload, replica.needsUploadNow)
     session.sweep.wanted = replica.states.applied.erasures.awaitedUpload
+    session.sweep.isOpen = !replica.states.applied.erasures.sweeps.isEmpty
     if case .commit(let new, let then) = schedule.uploads.step,
       replica.states.applied.bucket.withoutNotes == new
     {

@@ -77,7 +77,8 @@ extension Erasures {
     open.removeAll { (1...change.finished).contains($0.sweep) }
   }
 
-  /// For a cluster from a backup, which begins a prefix of its own. The names of two prefixes cannot be compared.
+  /// A clean restore point vouches for the later ones only while this cluster goes on from it. After a restore, a take-over
+  /// or the loss of a manifest, they may list older objects, or be in a prefix whose names cannot be compared.
   mutating func forgetRestorePoints() {
     for place in sweeps.indices { sweeps[place].manifest = "" }
   }

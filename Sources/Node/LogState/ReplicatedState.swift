@@ -30,7 +30,9 @@ package struct ReplicatedState: Sendable {
   package internal(set) var featureLevel: UInt32 = 0
   /// The group's members, according to the last configuration entry.
   package internal(set) var members: [Member]
-  package var bucket: BucketState = BucketState()
+  package var bucket: BucketState = BucketState() {
+    didSet { if !bucket.isOwned { erasures.forgetRestorePoints() } }
+  }
   /// The last entry that calls for a restore point. Those of an idle cluster do not. Has a meaning only with a manifest.
   package internal(set) var lastChange: UInt64 = 0
 
@@ -243,7 +245,6 @@ package struct ReplicatedState: Sendable {
       // Checkpoints without a manifest lack this number, so the servers may differ in it.
       if bucket.index == 0 { lastChange = entry.header.index - 1 }
       bucket = new
-      if new.manifest.isEmpty { erasures.forgetRestorePoints() }
     } else if !entry.body.isEmpty {
       lastChange = entry.header.index
     }

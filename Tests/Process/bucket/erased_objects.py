@@ -8,17 +8,20 @@ import sys
 
 from harness import checks, servers
 from harness.bucket import buckets
-from harness.bucket.evictedclusters import running, save
+from harness.bucket.evictedclusters import evict, running, save
 from harness.bucket.restorepoints import offline
 from harness.bucket.uploading import status
 from harness.checks import equal, within
-from harness.clients.erasing import await_finish, await_pending, erase, event, expect_on, secret, stored, write
+from harness.clients.erasing import await_finish, await_pending, erase, event, expect_on, pending, secret, stored, write
 from harness.clients.logclient import Client
 from harness.clients.stubs import log_pb2 as pb
 from harness.kafka import kafkas, rawkafka
+from harness.maintenance import paused
 from harness.storage import remnants
+from harness.storage.packfiles import await_cleaning
 
 check = checks.Checks()
+SMALL_SEGMENTS = ["--storage-segment-bytes", "1MiB"]
 
 
 @check
@@ -63,22 +66,56 @@ def no_object_keeps_erased_bytes_even_of_evicted_records(cluster, bucket):
 def a_cluster_from_a_backup_finishes_the_open_sweep_in_its_own_prefix(_, shared):
     words = [secret("key"), secret("value")]
     with servers.Workspace() as workspace:
-        first, second, backup = shared.store.bucket(), shared.store.bucket(), workspace.path / "backup"
+        first, backups = shared.store.bucket(), [workspace.path / name for name in ("early", "late")]
         with running(first) as former:
             save(former, b"")
-        source = kafkas.cluster(workspace, *first.flags(interval="300ms", keep="1d"), count=1)
+        source = kafkas.cluster(workspace, *SMALL_SEGMENTS, *first.flags(interval="300ms", keep="1d"), count=1)
         client = Client(source.leader())
         client.create("people")
         write(client, "people", event(*words), event(b"bob", b"1"))
         source.client("bucket", "take-over", "--yes")  # its manifests then have higher names than those of a new prefix
         await_pending(client, erase(client, "people", keys=words[:1], now=True).erasure, "", "bucket discard")
-        source.client("backup", str(backup))
-        with servers.Workspace() as other:
-            copy = kafkas.Cluster(other, 1, second.flags(interval="300ms", keep="0s"))
-            offline("restore", backup, "--data-dir", copy.nodes[0].data)
-            client = Client(copy.start().leader())
-            await_finish(client)
-            equal((stored(client, "people"), remnants.in_bucket(words, second)), ([(1, b"bob", b"1")], {}))
+        source.client("backup", str(backups[0]))
+        # The second backup has all entries about the bucket in its first state, and none after it.
+        with first.proxy.down():
+            client.create("busy", retention_records=1)
+            for _ in range(20):
+                client.produce("busy", bytes(1 << 18))
+            await_cleaning(source.nodes)
+            source.client("backup", str(backups[1]))
+        for backup in backups:
+            with servers.Workspace() as other:
+                second = shared.store.bucket()
+                copy = kafkas.Cluster(other, 1, second.flags(interval="300ms", keep="0s"))
+                offline("restore", backup, "--data-dir", copy.nodes[0].data)
+                client = Client(copy.start().leader())
+                await_finish(client)
+                equal((stored(client, "people"), remnants.in_bucket(words, second)), ([(1, b"bob", b"1")], {}))
+
+
+@check
+def a_sweep_covers_the_objects_that_replace_a_lost_manifest(_, shared):
+    words, bucket = [secret("key"), secret("value")], shared.store.bucket()
+    with servers.Workspace() as workspace:
+        cluster = kafkas.cluster(workspace, *SMALL_SEGMENTS, *bucket.flags(interval="300ms", keep="1d", local_bytes="0"), count=1)
+        server = cluster.leader()
+        Client(server).create("people")
+        write(Client(server), "people", event(*words), event(b"bob", b"1"))
+        evict(cluster)
+        # A server keeps reading by the manifest from before the sweep until its next packing run.
+        with paused([server]):
+            client = Client(server)
+            erasure = erase(client, "people", keys=words[:1], now=True).erasure
+            within(60, lambda: "restore points before" in (pending(client, erasure) or {}).get("", ""), "the objects are swept")
+            equal(server.terminate(), 0)
+            for name in bucket.list("manifests/"):
+                bucket.delete(name)
+            server.flags[server.flags.index("--bucket-keep") + 1] = "0s"
+            server.start()
+            within(60, lambda: bucket.list("manifests/"), "a manifest replaces the lost ones")
+        client = Client(server)
+        await_finish(client)
+        equal((stored(client, "people"), remnants.in_bucket(words, bucket)), ([(1, b"bob", b"1")], {}))
 
 
 def main():
@@ -86,7 +123,7 @@ def main():
     with servers.Workspace() as workspace, buckets.Store(workspace) as store:
         bucket = store.bucket()
         flags = bucket.flags(interval="300ms", keep="3s", local_bytes="0", check_rate="0")
-        return check.run(kafkas.cluster(workspace, "--storage-segment-bytes", "1MiB", *flags), bucket, only=sys.argv[1:])
+        return check.run(kafkas.cluster(workspace, *SMALL_SEGMENTS, *flags), bucket, only=sys.argv[1:])
 
 
 if __name__ == "__main__":

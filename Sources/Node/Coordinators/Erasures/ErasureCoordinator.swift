@@ -51,7 +51,7 @@ final class ErasureCoordinator: Coordinator {
       change.sweepTime = time
       entry.changes = Self.removals(
         ofTombstones: erasures.open.filter { Erasures.isReady($0, at: time) })
-    case .uploaded(let sweep): change.uploaded = sweep
+    case .uploaded(let sweep): if host.latest.bucket.isOwned { change.uploaded = sweep }
     case .finish(let index, let members):
       // A server that has joined meanwhile may have got the records from one that was not clean yet.
       if host.latest.members.allSatisfy({ members.contains($0.id) }) { change.finished = index }
