@@ -14,11 +14,11 @@ struct JSONScanner {
 
   var isAtEnd: Bool { position == count }
 
-  mutating func advance() { position += 1 }
+  mutating func advance() { position &+= 1 }
 
   mutating func skip(_ character: Unicode.Scalar) -> Bool {
     guard next == UInt8(ascii: character) else { return false }
-    position += 1
+    position &+= 1
     return true
   }
 
@@ -37,12 +37,15 @@ struct JSONScanner {
     return Range(uncheckedBounds: (start, end))
   }
 
+  @inline(__always)
   mutating func skipBlanks() {
-    skip { $0 == 0x20 || $0 == 0x0A || $0 == 0x0D || $0 == 0x09 }
+    if next <= 0x20 { skip { $0 == 0x20 || $0 == 0x0A || $0 == 0x0D || $0 == 0x09 } }
   }
 
   /// Skips blanks, and then `character` if it follows.
+  @inline(__always)
   mutating func take(_ character: Unicode.Scalar) -> Bool {
+    if skip(character) { return true }
     skipBlanks()
     return skip(character)
   }
@@ -62,6 +65,7 @@ struct JSONScanner {
   }
 
   /// Reads what follows a backslash, and returns the UTF-16 code unit that it stands for.
+  @inline(__always)
   mutating func escape() -> UInt32? {
     let character: Unicode.Scalar
     switch Unicode.Scalar(next) {
@@ -73,10 +77,11 @@ struct JSONScanner {
     case "t": character = "\t"
     default: return skip("u") ? fourHexDigits() : nil
     }
-    position += 1
+    position &+= 1
     return character.value
   }
 
+  @inline(__always)
   private mutating func fourHexDigits() -> UInt32? {
     var value: UInt32 = 0
     for _ in 0..<4 {
@@ -85,7 +90,7 @@ struct JSONScanner {
       case 0x41...0x46, 0x61...0x66: value = value << 4 | UInt32(next & 0x0F + 9)
       default: return nil
       }
-      position += 1
+      position &+= 1
     }
     return value
   }

@@ -2,7 +2,7 @@
 package enum JSONSyntax {
   package static func isValid(_ bytes: UnsafeRawBufferPointer) -> Bool {
     var scanner = JSONScanner(bytes)
-    return bytes.isUTF8 && scanner.skipValue(depth: 0) && scanner.takeEnd()
+    return bytes.isUTF8 && scanner.skipValue() && scanner.takeEnd()
   }
 
   /// Where the elements of an array are, or else where the only value is. Stops after `limit` + 1 elements.
@@ -17,7 +17,7 @@ package enum JSONSyntax {
       repeat {
         scanner.skipBlanks()
         let start = scanner.position
-        guard scanner.skipValue(depth: 0) else { throw scanner.failure }
+        guard scanner.skipValue() else { throw scanner.failure }
         found.append(start..<scanner.position)
         if found.count > limit { return found }
       } while isArray && scanner.take(",")
@@ -51,7 +51,7 @@ package enum JSONSyntax {
     if !scanner.take("}") {
       repeat {
         guard let name = scanner.range(of: { $0.skipString() }), scanner.take(":"),
-          let value = scanner.range(of: { $0.skipValue(depth: 0) })
+          let value = scanner.range(of: { $0.skipValue() })
         else { throw scanner.failure }
         guard body(name, value) else { return false }
       } while scanner.take(",")
@@ -92,12 +92,42 @@ extension JSONScanner {
         ? "the text ends too early" : "unexpected text, or more than \(Self.maxDepth) levels")
   }
 
-  fileprivate mutating func skipValue(depth: Int) -> Bool {
-    skipBlanks()
+  /// One loop, without recursion, and on a copy, so that the position stays in a register.
+  fileprivate mutating func skipValue() -> Bool {
+    var own: JSONScanner = self
+    defer { self = own }
+    // One bit for each open container, the innermost lowest: whether it is an object.
+    var (objects, depth): (UInt128, Int) = (0, 0)
+    while true {
+      own.skipBlanks()
+      if objects & 1 == 1 {
+        guard own.skipString(), own.take(":") else { return false }
+        own.skipBlanks()
+      }
+      let first: UInt8 = own.next
+      if first == UInt8(ascii: "{") || first == UInt8(ascii: "[") {
+        guard depth < Self.maxDepth else { return false }
+        own.advance()
+        let isObject: Bool = first == UInt8(ascii: "{")
+        guard own.take(isObject ? "}" : "]") else {
+          (objects, depth) = (objects << 1 | (isObject ? 1 : 0), depth + 1)
+          continue
+        }
+      } else if !own.skipScalar() {
+        return false
+      }
+      while depth > 0, !own.take(",") {
+        guard own.skip(objects & 1 == 1 ? "}" : "]") else { return false }
+        (objects, depth) = (objects >> 1, depth - 1)
+      }
+      if depth == 0 { return true }
+    }
+  }
+
+  @inline(__always)
+  private mutating func skipScalar() -> Bool {
+    if next == UInt8(ascii: "\"") { return skipString() }
     switch next {
-    case UInt8(ascii: "{"), UInt8(ascii: "["):
-      return depth < Self.maxDepth && skipContainer(depth: depth)
-    case UInt8(ascii: "\""): return skipString()
     case UInt8(ascii: "t"): return skip(word: "true")
     case UInt8(ascii: "f"): return skip(word: "false")
     case UInt8(ascii: "n"): return skip(word: "null")
@@ -105,19 +135,7 @@ extension JSONScanner {
     }
   }
 
-  private mutating func skipContainer(depth: Int) -> Bool {
-    let isObject = next == UInt8(ascii: "{")
-    advance()
-    if take(isObject ? "}" : "]") { return true }
-    repeat {
-      skipBlanks()
-      guard !isObject || skipString() && take(":"), skipValue(depth: depth + 1) else {
-        return false
-      }
-    } while take(",")
-    return take(isObject ? "}" : "]")
-  }
-
+  @inline(__always)
   fileprivate mutating func skipString() -> Bool {
     guard skip("\"") else { return false }
     skipUnescaped()
@@ -128,6 +146,7 @@ extension JSONScanner {
     return skip("\"")
   }
 
+  @inline(__always)
   private mutating func skipNumber() -> Bool {
     _ = skip("-")
     guard skip("0") || skipDigits(), !skip(".") || skipDigits() else { return false }
@@ -136,5 +155,6 @@ extension JSONScanner {
     return skipDigits()
   }
 
+  @inline(__always)
   private mutating func skipDigits() -> Bool { !skip { (0x30...0x39).contains($0) }.isEmpty }
 }

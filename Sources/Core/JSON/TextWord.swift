@@ -40,11 +40,28 @@ extension UnsafeRawPointer {
       let marks: UInt64 = test(word(at: position))
       if marks != 0 { return position &+ marks.trailingZeroBitCount >> 3 }
       position &+= 8
+      if position &- start == 32 { position = skipBlocks(from: position, to: end, test) }
     }
     while position < end,
       test(TextWord(bits: UInt64(load(fromByteOffset: position, as: UInt8.self)))) & 0x80 == 0
     {
       position &+= 1
+    }
+    return position
+  }
+
+  /// Skips blocks of 64 bytes without a mark. The compiler tests their words in vector registers.
+  @inline(__always)
+  private func skipBlocks(from start: Int, to end: Int, _ test: (TextWord) -> UInt64) -> Int {
+    var position: Int = start
+    while position <= end &- 64 {
+      var (marks, place): (UInt64, Int) = (0, 0)
+      while place < 64 {
+        marks |= test(word(at: position &+ place))
+        place &+= 8
+      }
+      if marks != 0 { break }
+      position &+= 64
     }
     return position
   }

@@ -96,6 +96,37 @@ struct RandomTextTests {
     }
   }
 
+  @Test func `an unusual byte is found at each place of a long text`() {
+    for place in 0..<240 {
+      var text: [UInt8] = Array(repeating: UInt8(ascii: "z"), count: 240)
+      text[place] = 0x0A
+      #expect(text.withUnsafeBytes { $0.firstControl() } == place)
+      #expect(
+        written(text) { $1.appendQuoted($0) } == Array(Self.quoted(text, escapesDelete: true).utf8))
+      #expect(!([0x22] + text + [0x22]).withUnsafeBytes(JSONSyntax.isValid), "at \(place)")
+      text[place] = 0xFF
+      #expect(!text.withUnsafeBytes { $0.isUTF8 }, "at \(place)")
+    }
+  }
+
+  @Test(arguments: [6] as [UInt64])
+  func `each container needs its own bracket, at any depth`(seed: UInt64) {
+    var random: SeededRandom = SeededRandom(seed: seed)
+    for depth in 1...129 {
+      let areObjects: [Bool] = (0..<depth).map { _ in Bool.random(using: &random) }
+      let start: String = areObjects.map { $0 ? #"{"a":[],"b": "# : "[0, " }.joined()
+      var ends: [String] = areObjects.reversed().map { $0 ? #","c":1}"# : ",1 ]" }
+      func isValid() -> Bool {
+        Array((start + "0" + ends.joined()).utf8).withUnsafeBytes(JSONSyntax.isValid)
+      }
+      // An object has an empty array below it.
+      #expect(isValid() == (depth + (areObjects[depth - 1] ? 1 : 0) <= 128), "\(depth) levels")
+      let place: Int = Int.random(in: ends.indices, using: &random)
+      ends[place] = ends[place].hasSuffix("}") ? "]" : "}"
+      #expect(!isValid(), "at \(place) of \(depth) levels")
+    }
+  }
+
   @Test(arguments: [5] as [UInt64])
   func `base64 agrees with Foundation's at each length, in both alphabets`(seed: UInt64) {
     var random: SeededRandom = SeededRandom(seed: seed)
