@@ -125,17 +125,17 @@ package final class ServerCall {
 
   /// Sends one message. `fill` writes it into the output buffer, in at most `capacity` bytes, and returns its size.
   package func send(capacity: Int, _ fill: (UnsafeMutableRawBufferPointer) -> Int) {
-    send(messages: 1, ofAtMost: capacity) { _, target in fill(target) }
+    send(messages: 1, inAtMost: capacity) { _, target in fill(target) }
   }
 
-  /// Sends `count` messages together, which costs less than one by one. `fill` writes each into the output buffer, in
-  /// at most `capacity` bytes, and returns its size. If the client reads too slowly and the memory limit is reached,
-  /// the call ends with RESOURCE_EXHAUSTED.
+  /// Sends `count` messages together, which costs less than one by one. `fill` writes each into the output buffer, and
+  /// returns its size. All together have at most `capacity` bytes. If the client reads too slowly and the memory limit is
+  /// reached, the call ends with RESOURCE_EXHAUSTED.
   package func send(
-    messages count: Int, ofAtMost capacity: Int,
+    messages count: Int, inAtMost capacity: Int,
     _ fill: (_ index: Int, UnsafeMutableRawBufferPointer) -> Int
   ) {
-    let size = count * (MessagePrefix.size + capacity)
+    let size = count * MessagePrefix.size + capacity
     guard maySend(size) else { return fail(.noMemory(limit: loop.maxHeldBytes)) }
     let outbound = state.sendMessage()
     if case .ignore = outbound { return }
@@ -156,15 +156,15 @@ package final class ServerCall {
     }
     session.write(size, on: stream) { target in
       guard let base = target.baseAddress else { return 0 }
-      var used = 0
+      var (used, left) = (0, capacity)
       for index in 0..<count {
         let room = UnsafeMutableRawBufferPointer(
-          start: base + used + MessagePrefix.size, count: capacity)
+          start: base + used + MessagePrefix.size, count: left)
         let length = fill(index, room)
-        precondition(
-          length <= capacity, "a message of \(length) bytes exceeds its buffer of \(capacity)")
+        precondition(length <= left, "a message of \(length) bytes exceeds its buffer of \(left)")
         MessagePrefix.write(length: length, to: base + used)
         used += MessagePrefix.size + length
+        left -= length
       }
       return used
     }

@@ -127,7 +127,7 @@ enum ProduceReply {
     var next = 0
     while next < requests.count {
       let end = min(next + Self.maxPerWrite, requests.count)
-      call.send(messages: end - next, ofAtMost: Self.maxBytes) { index, buffer in
+      call.send(messages: end - next, inAtMost: (end - next) * Self.maxBytes) { index, buffer in
         write(requests[next + index], term, buffer)
       }
       next = end

@@ -75,14 +75,16 @@ final class TopicRead: HTTPFollower {
   func takeTurn() {
     guard exchange.isWritable, session.isReady else { return }
     if let refusal = refusal() { return fail(refusal) }
-    var batches: [OrderBatch] = []
+    var batches: OrderBatches?
     let result: Result<ReadProgress, OperationError> = Result { () throws(OperationError) in
-      try session.read { batches.append($0) }
+      try session.read { batches = $0 }
     }
     do throws(OperationError) {
-      for batch in batches {
-        guard isSSE || count < query.options.limit else { return respond(at: position) }
-        try add(batch)
+      if let batches {
+        for batch in batches.all {
+          guard isSSE || count < query.options.limit else { return respond(at: position) }
+          try add(batch, of: batches)
+        }
       }
       let progress: ReadProgress = try result.get()
       guard progress != .pending else { return }
@@ -95,7 +97,7 @@ final class TopicRead: HTTPFollower {
     }
   }
 
-  private func add(_ batch: OrderBatch) throws(OperationError) {
+  private func add(_ batch: OrderBatch, of batches: OrderBatches) throws(OperationError) {
     if batch.gap == .logDeleted, !batch.log.isEmpty {
       throw .positionMismatch("the position is from a deleted log of this name: choose a new start")
     }
@@ -105,14 +107,17 @@ final class TopicRead: HTTPFollower {
       if isSSE { body.append("event: lost\ndata: {\"records\":\(batch.lost)}\n\n") }
     }
     guard !batch.records.isEmpty else { return }
-    let place: String = PositionText.text(of: batch.position)
+    position = Array(batches.bytes[batch.position])
+    let place: String = PositionText.text(of: position)
     let members: String =
-      "\"partition\":\(LogName.split(batch.log).partition),\"position\":\"\(place)\","
+      "\"partition\":\(LogName.split(batches.log(of: batch)).partition),\"position\":\"\(place)\","
     let isArray: Bool = query.view == .records
     body.append(isSSE ? "id: \(place)\ndata: " : !isArray ? "" : count == 0 ? "[" : ",")
-    batch.withRecord { text.write($0, at: batch.nextOffset - 1, members: members, to: &body) }
+    batches.withRecord(of: batch) {
+      text.write($0, at: batch.nextOffset - 1, members: members, to: &body)
+    }
     body.append(isSSE ? "\n\n" : isArray ? "" : "\n")
-    (count, position) = (count + 1, batch.position)
+    count += 1
   }
 
   // MARK: One response

@@ -26,7 +26,7 @@ extension OrderPosition {
   }
 
   func token(_ runner: any ReplicaAccess, topic: String?) -> [UInt8] {
-    PositionTokens(runner, topic: topic).token(of: self)
+    PositionTokens(runner, topic: topic).withToken(of: self) { Array($0) }
   }
 
   static func history(in token: [UInt8]) -> UInt64 {
@@ -73,6 +73,11 @@ extension OrderPosition {
 
 /// Makes the tokens of many positions in one read.
 struct PositionTokens {
+  /// With a history, all fields of format 4, and the most starts.
+  private static var maxBytes: Int {
+    9 + OrderPosition.tokenBytes + 36 + 16 * OrderPosition.maxStarts
+  }
+
   private let instance: UInt64
   private let histories: Histories
   /// A server of 1.5 refuses format 4. Without it, a resumed read also gets the records from before its time.
@@ -85,37 +90,49 @@ struct PositionTokens {
     keepsTimeStart = runner.log.engine.featureLevel >= FeatureLevel.version2
   }
 
-  func token(of position: OrderPosition) -> [UInt8] {
+  func withToken<Value>(of position: OrderPosition, _ body: (UnsafeRawBufferPointer) -> Value)
+    -> Value
+  {
+    withUnsafeTemporaryAllocation(byteCount: Self.maxBytes, alignment: 8) { token in
+      body(UnsafeRawBufferPointer(rebasing: token[..<write(position, to: token)]))
+    }
+  }
+
+  /// Returns the token's size.
+  private func write(_ position: OrderPosition, to token: UnsafeMutableRawBufferPointer) -> Int {
+    precondition(position.starts.count <= OrderPosition.maxStarts, "\(position) is too large")
+    var end: Int = 0
+    @inline(__always) func add<Number: FixedWidthInteger & BitwiseCopyable>(_ number: Number) {
+      token.storeBytes(of: number.littleEndian, toByteOffset: end, as: Number.self)
+      end += MemoryLayout<Number>.size
+    }
+    if case let history = histories.id(ofEntry: position.lastSeen), history != 0 {
+      add(OrderPosition.historyMark)
+      add(history)
+    }
+    let checkedFrom: Int = end
     let timeStart: TimeStart? = position.timeStart.flatMap {
       position.index <= $0.lastEntry && keepsTimeStart ? $0 : nil
     }
-    let format: UInt8 = timeStart != nil ? 4 : 3
-    var writer = LittleEndianWriter()
-    writer.bytes.reserveCapacity(OrderPosition.tokenBytes + 20 + 16 * position.starts.count)
-    writer.add(format)
-    writer.add(instance)
-    writer.add(position.index)
-    writer.add(position.record)
-    writer.add(position.index > position.excusedThrough ? 0 : position.excusedThrough)
-    writer.add(position.deletedAsOf)
-    writer.add(position.part)
-    writer.add(position.reportedAsOf)
-    writer.add(position.rights ?? 0)
+    add(UInt8(timeStart != nil ? 4 : 3))
+    add(instance)
+    add(position.index)
+    add(position.record)
+    add(position.index > position.excusedThrough ? 0 : position.excusedThrough)
+    add(position.deletedAsOf)
+    add(position.part)
+    add(position.reportedAsOf)
+    add(position.rights ?? 0)
     if let timeStart {
-      writer.add(timeStart.time)
-      writer.add(timeStart.lastEntry)
+      add(timeStart.time)
+      add(timeStart.lastEntry)
     }
     for start in position.starts {
-      writer.add(start.log)
-      writer.add(start.offset)
+      add(start.log)
+      add(start.offset)
     }
-    writer.add(CRC32C.checksum(writer.bytes))
-    let history: UInt64 = histories.id(ofEntry: position.lastSeen)
-    guard history != 0 else { return writer.bytes }
-    var prefix = LittleEndianWriter()
-    prefix.add(OrderPosition.historyMark)
-    prefix.add(history)
-    return prefix.bytes + writer.bytes
+    add(CRC32C.checksum(UnsafeRawBufferPointer(rebasing: token[checkedFrom..<end])))
+    return end
   }
 }
 

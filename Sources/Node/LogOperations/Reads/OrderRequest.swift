@@ -1,6 +1,4 @@
-import CommitLog
-package import LogAPI
-package import Replication
+import LogAPI
 package import Terms
 
 /// What a client wants to read of several logs.
@@ -36,34 +34,4 @@ package struct OrderRequest: Sendable {
   package var omitsValues = false
 
   package init(_ selection: LogSelection) { self.selection = selection }
-}
-
-/// Consecutive records of one of several logs, or a report of missing ones.
-package struct OrderBatch: Sendable {
-  /// As they are stored.
-  package var records: [UInt8] = []
-  package var log = ""
-  package var logID: UInt64 = 0
-  package var offsets: Range<UInt64> = 0..<0
-  package var nextOffset: UInt64 = 0
-  /// As in `ConsumeResponse`.
-  package var history: UInt64 = 0
-  package var partitions: UInt32 = 0
-  /// Number of deleted records before these; 1 if they cannot be counted.
-  package var lost: UInt64 = 0
-  package var gap: OrderGap.Cause?
-  /// Where to resume after this batch.
-  package var position: [UInt8] = []
-
-  /// Passes the record of a batch that has one to `body`.
-  package func withRecord(_ body: (RecordView) -> Void) {
-    records.withUnsafeBytes { bytes in
-      for stored in StoredRecords(RecordRun(bytes, 0..<1)) {
-        guard let record = RecordView(stored: stored.content) else {
-          preconditionFailure("a verified record of \(log) is malformed")
-        }
-        body(record)
-      }
-    }
-  }
 }

@@ -9,7 +9,7 @@ import Protobuf
 struct OrderScan: Sendable {
   /// The result of one step.
   struct Step: Sendable {
-    var batches: [OrderBatch] = []
+    var batches: OrderBatches = OrderBatches()
     var position: OrderPosition
     var failure: OperationError?
   }
@@ -96,15 +96,13 @@ struct OrderScan: Sendable {
         step.failure = .offsetTruncated(offset: cursor, start: start, of: name)
         return step
       }
-      step.batches.append(
-        OrderBatch(log: name, logID: id, offsets: offsets, nextOffset: start, lost: start - cursor))
+      step.batches.add(
+        OrderBatch(logID: id, offsets: offsets, nextOffset: start, lost: start - cursor), of: name)
     }
     step.position.index = max(earliest.index, first)
     step.position.cursors = cursors
     // Only the last report has a position, so a consumer that is interrupted before it begins anew.
-    if let last = step.batches.indices.last {
-      step.batches[last].position = step.position.token(core.runner, topic: selection.topic)
-    }
+    step.batches.resume(at: step.position, PositionTokens(core.runner, topic: selection.topic))
     return step
   }
 
@@ -124,6 +122,7 @@ struct OrderScan: Sendable {
     var step = Step(position: position)
     var position = position
     var bytes = 0
+    let filter: RecordFilter? = RecordFilter(request)
     let (logs, _, deletions) = committed()
     let isWanted: (LogLabel) -> Bool = permitted.contains
     let tokens = PositionTokens(core.runner, topic: selection.topic)
@@ -146,14 +145,15 @@ struct OrderScan: Sendable {
         step.failure = .positionTruncated
         return step
       }
-      guard gaps.isEmpty else { return report(gaps, from: step.position, to: position) }
+      guard gaps.isEmpty else { return report(gaps, from: step.position, to: position, tokens) }
       if try reader.skipRemoved(&position, logs, isWanted) {
         guard request.skipsLoss else {
           step.failure = .positionTruncated
           return step
         }
         // The records in removed segments cannot be counted.
-        step.batches.append(OrderBatch(lost: 1, position: tokens.token(of: position)))
+        step.batches.add(OrderBatch(lost: 1))
+        step.batches.resume(at: position, tokens)
       }
       try reader.read(&position, through: last, logs, isWanted, only: topics) { found in
         guard bytes < Self.stepBytes else { return nil }
@@ -168,9 +168,12 @@ struct OrderScan: Sendable {
         repeat {
           let run = rest.prefix(maxRecords: limits.records, maxBytes: limits.bytes)
           rest = rest.rest(after: run)
-          let batch = batch(run, of: found, after: taken, tokens)
-          if let batch { step.batches.append(batch) }
-          bytes += run.bytes.count + (batch?.position.count ?? 0) + 64
+          if add(run, of: found, lost: taken == 0 ? found.lost : 0, filter, to: &step.batches) {
+            step.batches.resume(at: found.position(before: run.endOffset), tokens)
+            step.batches.reserveIfLong(bytes: Self.stepBytes + Self.stepBytes / 8)
+            bytes += step.batches.all.last?.position.count ?? 0
+          }
+          bytes += run.bytes.count + 64
           taken += run.count
         } while rest.count > 0 && bytes < Self.stepBytes
         return taken
@@ -179,18 +182,18 @@ struct OrderScan: Sendable {
       // Retention was faster. The next step skips what it has removed.
     } catch {
       // Batches do not wait for the bucket. The next step does.
-      if error != .needsStore || step.batches.isEmpty { step.failure = core.failure(of: error) }
+      if error != .needsStore || step.batches.all.isEmpty { step.failure = core.failure(of: error) }
     }
     step.position = position
     // Past the records of other logs: their segment may be gone when the consumer comes back.
-    if let last = step.batches.indices.last {
-      step.batches[last].position = tokens.token(of: position)
-    }
+    step.batches.resume(at: position, tokens)
     return step
   }
 
   /// Only the last batch has the new position, so a consumer that is interrupted before it gets the reports again.
-  private func report(_ all: [OrderGap], from old: OrderPosition, to new: OrderPosition) -> Step {
+  private func report(
+    _ all: [OrderGap], from old: OrderPosition, to new: OrderPosition, _ tokens: PositionTokens
+  ) -> Step {
     var gaps = all.filter { $0.isLoss || request.reportsAllGaps }
     if gaps.count > Self.maxNamedGaps {
       gaps = OrderGap.Cause.allCases.compactMap { [gaps] cause in
@@ -200,40 +203,34 @@ struct OrderScan: Sendable {
     }
     var step = Step(position: new)
     for (number, gap) in gaps.enumerated() {
-      let position = (number == gaps.count - 1 ? new : old).token(
-        core.runner, topic: selection.topic)
-      step.batches.append(
-        OrderBatch(
-          log: LogName.explicit(gap.log, among: core.log(id: gap.logID)?.partitions ?? 0),
-          logID: gap.logID, lost: gap.isLoss ? 1 : 0, gap: gap.cause,
-          position: position))
+      step.batches.add(
+        OrderBatch(logID: gap.logID, lost: gap.isLoss ? 1 : 0, gap: gap.cause),
+        of: LogName.explicit(gap.log, among: core.log(id: gap.logID)?.partitions ?? 0))
+      step.batches.resume(at: number == gaps.count - 1 ? new : old, tokens)
     }
     return step
   }
 
-  /// The batch with `run`, which begins `before` records after those of `found`; nil if a filter leaves nothing.
-  private func batch(
-    _ run: RecordRun, of found: OrderReader<LinuxDisk>.Found, after before: Int,
-    _ tokens: PositionTokens
-  ) -> OrderBatch? {
-    let (name, lost) = (found.log.name, before == 0 ? found.lost : 0)
-    let tracer = DeliveryTracer(core.tracer, of: name, to: subject, at: address)
-    let records: [UInt8]
-    if let filter = RecordFilter(request) {
-      var passed = ConsumeResponse()
-      filter.apply(run, &passed.records)
-      guard !passed.records.isEmpty || lost > 0 else { return nil }
-      tracer?.sent(passed.records)
-      records = passed.serialized()
-    } else {
+  /// Adds a batch with `run`, which is among the records of `found`. Returns false instead if a filter leaves nothing.
+  private func add(
+    _ run: RecordRun, of found: OrderReader<LinuxDisk>.Found, lost: UInt64, _ filter: RecordFilter?,
+    to batches: inout OrderBatches
+  ) -> Bool {
+    let tracer = DeliveryTracer(core.tracer, of: found.log.name, to: subject, at: address)
+    let name: String = LogName.explicit(found.log.name, among: found.partitions)
+    let batch = OrderBatch(
+      logID: found.log.id, offsets: found.offsets, nextOffset: run.endOffset,
+      partitions: found.partitions > 1 ? found.partitions : 0, lost: lost)
+    guard let filter else {
       tracer?.sent(run)
-      records = [UInt8](run.bytes)
+      batches.add(batch, of: name, records: run.bytes)
+      return true
     }
-    return OrderBatch(
-      records: records, log: LogName.explicit(name, among: found.partitions), logID: found.log.id,
-      offsets: found.offsets,
-      nextOffset: run.endOffset,
-      partitions: found.partitions > 1 ? found.partitions : 0, lost: lost,
-      position: tokens.token(of: found.position(before: run.endOffset)))
+    var passed = ConsumeResponse()
+    filter.apply(run, &passed.records)
+    guard !passed.records.isEmpty || lost > 0 else { return false }
+    tracer?.sent(passed.records)
+    passed.serialized().withUnsafeBytes { batches.add(batch, of: name, records: $0) }
+    return true
   }
 }

@@ -174,7 +174,7 @@ package final class OrderSource: ReadSource {
       let start = try result.get()
       if let failure = start.0.failure { throw failure }
       (position, permitted, scan.lastMatches) = (start.0.position, start.1, nil)
-      if !start.0.batches.isEmpty { (scanned, hasLossAtStart) = (start.0, true) }
+      if !start.0.batches.all.isEmpty { (scanned, hasLossAtStart) = (start.0, true) }
       return .more
     }
   }
@@ -218,16 +218,19 @@ package final class OrderSource: ReadSource {
     (position.index, position.record) = (next, 0)
   }
 
-  package func read(_ deliver: (OrderBatch) -> Void) throws(OperationError) -> ReadStep {
+  package func read(_ deliver: (OrderBatches) -> Void) throws(OperationError) -> ReadStep {
     transactionWait = nil
-    if let step = scanned.take() {
-      let partitions = partitions
-      let histories = partitions > 0 ? core.runner.histories : nil
-      for var batch in step.batches {
-        batch.partitions = max(batch.partitions, partitions)
-        batch.history = histories?.id(before: batch.nextOffset, of: batch.logID) ?? 0
-        deliver(batch)
+    if var step = scanned.take() {
+      if case let partitions = partitions, partitions > 0 {
+        let histories = core.runner.histories
+        step.batches.all = step.batches.all.map { batch in
+          var batch = batch
+          batch.partitions = max(batch.partitions, partitions)
+          batch.history = histories.id(before: batch.nextOffset, of: batch.logID)
+          return batch
+        }
       }
+      if !step.batches.all.isEmpty { deliver(step.batches) }
       (position, hasLossAtStart) = (step.position, false)
       if let failure = step.failure { throw failure }
       return position.index <= last ? .more : .finished
