@@ -160,7 +160,8 @@ enum StreamOffset {
   }
 
   /// Reads what `text` has written. Fewer digits are a record's offset, in whatever history.
-  static func place(_ text: String) -> HistoryOffset? {
+  static func place(_ whole: String) -> HistoryOffset? {
+    let text: Substring = erasures(in: whole) == nil ? whole[...] : whole.prefix { $0 != "." }
     let parts = text.split(separator: "~", omittingEmptySubsequences: false).map {
       parse(String($0))
     }
@@ -169,13 +170,20 @@ enum StreamOffset {
     return HistoryOffset(offset, history: text.utf8.count == 20 ? 0 : nil)
   }
 
+  /// The offset after a page of a history ends with a dot and its guard's count of erasures. The next page keeps that count,
+  /// so an erasure between the pages makes the last guard stale.
+  static func erasures(in text: String) -> UInt64? {
+    text.firstIndex(of: ".").flatMap { parse(String(text[$0...].dropFirst())) }
+  }
+
   /// The id of the event with the record before `next`.
   static func eventID(before next: HistoryOffset) -> String {
     (next.offset == 0 ? "-1" : "\(next.offset - 1)") + next.suffix
   }
 
   /// The headers that tell where a stream ends, or where to go on.
-  static func headers(_ next: HistoryOffset, isClosed: Bool) -> Headers {
-    [("stream-next-offset", text(next))] + (isClosed ? [("stream-closed", "true")] : [])
+  static func headers(_ next: HistoryOffset, erasures: UInt64? = nil, isClosed: Bool) -> Headers {
+    [("stream-next-offset", text(next) + (erasures.map { ".\($0)" } ?? ""))]
+      + (isClosed ? [("stream-closed", "true")] : [])
   }
 }

@@ -59,6 +59,8 @@ struct StreamQuery {
   let mode: Mode
   let view: View?
   let start: ReadRequest.Start
+  /// That of the guard of the history's earlier pages; nil for a first page.
+  let erasures: UInt64?
   /// Whether an EventSource connects again.
   let isResumed: Bool
   /// The encoding of values in a view; nil: the best for each.
@@ -87,6 +89,7 @@ struct StreamQuery {
       text == "-1"
         ? .oldestKept : text == "now" ? .end : StreamOffset.place(text).map { .issued($0) }
     }
+    erasures = request.parameter("offset").flatMap(StreamOffset.erasures)
     let time = try request.choice(
       "time", "a time like 2030-01-31T12:00:00Z", CalendarTime.parseAnyZone)
     guard offset == nil || time == nil else { throw .badRequest("use offset or time, not both") }

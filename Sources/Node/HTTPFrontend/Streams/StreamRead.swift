@@ -184,9 +184,13 @@ final class StreamRead: HTTPFollower {
   /// The headers of a response with the last `count` records that were read, and its entity tag.
   private func headers(_ count: Int) -> (all: Headers, tag: String?) {
     let isUpToDate = (isAtEnd || source.isComplete) && source.doubt == nil
+    var seen: Guard? = source.guard
+    if let own = seen?.erasures { seen?.erasures = min(own, query.erasures ?? own) }
     var headers = StreamOffset.headers(
-      source.withHistory(source.resumeOffset), isClosed: isUpToDate && source.isAtClosedEnd)
-    if let seen = source.guard { headers.append((GuardText.header, GuardText.text(of: seen))) }
+      source.withHistory(source.resumeOffset),
+      erasures: source.log.isIndexed ? seen?.erasures : nil,
+      isClosed: isUpToDate && source.isAtClosedEnd)
+    if let seen { headers.append((GuardText.header, GuardText.text(of: seen))) }
     if isUpToDate { headers.append(("stream-up-to-date", "true")) }
     if let open = source.transactionWait { headers.append(open.header) }
     if query.mode == .longPoll {
