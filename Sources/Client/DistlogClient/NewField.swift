@@ -18,6 +18,7 @@ struct NewField: Sendable {
     NewField("backward reads", in: ["ConsumeStream"], at: [31]),
     NewField("reads with a limit", in: ["ConsumeStream"], at: [32]),
     NewField("guards", in: ["ConsumeStream"], at: [33]),
+    NewField("erasures", in: ["Erase"], at: []),
   ]
   static let level: UInt32 = 11
 

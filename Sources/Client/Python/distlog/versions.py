@@ -28,6 +28,8 @@ NEW_FIELDS: dict[str, str] = {
     "log.v1.ConsumeRequest.limit": "reads with a limit",
     "log.v1.ConsumeRequest.with_guard": "guards",
     "log.v1.ProduceRequest.guards": "guards",
+    "log.v1.EraseRequest.log": "erasures",
+    "log.v1.EraseRequest.deleted": "erasures",
 }
 
 
