@@ -325,9 +325,9 @@ package final class ProduceRun {
 
   /// Sends a batch as a single call.
   ///
-  /// An indexed log judges a request as a whole: new ids beside existing ones are a conflict, and a duplicate includes its records
-  /// without ids. Without a guard, only chance has put the records together. Such a batch is therefore split, until each record
-  /// has the outcome that it would have alone.
+  /// An indexed log judges a request as a whole: new ids beside existing ones are a conflict, one id twice is invalid, and a
+  /// duplicate includes its records without ids. Without a guard, only chance has put the records together. Such a batch is
+  /// therefore split, until each record has the outcome that it would have alone.
   private func call(with batch: ProduceBatch) async throws {
     setConditions(of: batch)
     let maySplit: Bool = settings.guards.isEmpty && batch.count > 1
@@ -339,7 +339,7 @@ package final class ProduceRun {
         return tally.completed(batch, .success(written), after: .now - sent)
       }
     } catch {
-      guard maySplit, error.reason == .conflict else {
+      guard maySplit, error.reason == .conflict || error.metadata["term"] == "id" else {
         tally.completed(batch, .failure(error), after: .now - sent)
         throw error
       }

@@ -93,7 +93,7 @@ def an_id_is_stored_once_and_uses_no_sequence_number(_: kafkas.Cluster, client: 
     equal(client.produce(z, x, log="ids").places, [2, 0])
     equal(raises(Conflict, lambda: client.produce_all(Append("beside", ["new"]), Append("ids", [y]))).offset, 1)
     equal(raises(Conflict, lambda: client.produce("changed", log="ids", id="y")).offset, 1)
-    equal(raises(Conflict, lambda: client.produce(*[Record(b"", id="twice")] * 2, log="ids")).offset, None)
+    equal(raises(DistlogError, lambda: client.produce(*[Record(b"", id="twice")] * 2, log="ids")).reason, "INVALID_ARGUMENT")
     equal([client.produce("new", log="ids", id="w") for _ in range(2)], [3, 3])
     stored = list(client.consume(log="ids", stop="end"))
     equal([record.id for record in stored], ["x", "y", "z", "w"])

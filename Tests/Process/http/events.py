@@ -56,6 +56,11 @@ class Log:
             "POST", f"/log.v1.Log/{method}", json.dumps({"log": self.name, **request}), {"Content-Type": "application/json"}
         )
 
+    def erase(self, **request):
+        return self.ask(
+            "POST", "/log.v1.Logs/Erase", json.dumps({"log": self.name, **request}), {"Content-Type": "application/json"}
+        )
+
 
 def offsets(answer):
     equal(answer.status, 200, answer.body)
@@ -142,6 +147,32 @@ def a_write_passes_on_the_guard_of_a_history(cluster):
 
 
 @check
+def an_erasure_between_the_pages_of_a_history_makes_its_guard_stale(cluster):
+    log = Log(cluster, "paged")
+    log.post(*[{"key": "alice"}] * 3)
+    first = log.get("key=alice&limit=2").headers["stream-next-offset"]
+    stored(log.post({"key": "alice"}, guard=log.guard(f"key=alice&offset={first}")), 3)
+    equal(log.ask("PUT", "/v1/cursors/paged/reader", json.dumps({"nextOffset": first})).status, 200)
+    equal(log.erase(keys=["YWxpY2U="]).json()["records"], "4")
+    second = log.get(f"key=alice&offset={first}")
+    for guard in second.headers["distlog-guard"], log.guard(f"key=alice&offset={second.headers['stream-next-offset']}"):
+        refused(log.post({"key": "alice"}, guard=guard), 412, "GUARD_STALE", cause="erased")
+    stored(log.post({"key": "alice"}, guard=log.guard("key=alice")), 4)
+
+
+@check
+def an_erasure_of_a_key_that_passes_for_base64_is_refused(cluster):
+    log, texts = Log(cluster, "erased"), ["3f2b8c1e-7a4d-4e9b-9c55-0d1f6a2b7c90", "anna", "cy", "user_17", "a/b"]
+    log.post(*({"key": text, "tags": [text]} for text in texts))
+    for field in "keys", "tags":
+        for text in texts:
+            answer = log.erase(**{field: [text]})
+            equal((answer.status, "must be base64" in answer.json().get("message", "")), (400, True), answer.body)
+    encoded = [base64.b64encode(text.encode()).decode() for text in texts]
+    equal([log.erase(keys=encoded).json().get("records") for _ in range(2)], ["5", None])
+
+
+@check
 def the_guard_of_the_longest_query_can_be_sent_back(cluster):
     log = Log(cluster, "long")
     key = "k" * (16_384 - len("/v1/stream/long?view=records&key="))
@@ -178,6 +209,7 @@ def an_id_is_stored_once_and_refused_where_it_has_no_effect(cluster):
     for query in "unchangedSince=0", "partitioner=murmur2":
         equal(log.post(second, first, query=query).json(), {"offset": 0, "nextOffset": 2, "duplicate": True, "records": places})
     refused(log.post({**first, "value": 2}), 409, "CONFLICT", offset="0", term="id")
+    refused(log.post({"id": "twice"}, {"id": "twice"}), 400, says="the same id")
     refused(plain.post(first), 409, "NOT_A_QUEUE", "--index on")
     refused(log.post({"id": "y", "delay": 5}), 409, "NOT_A_QUEUE")
     refused(log.post({"id": ""}), 400, says="distlog-id")

@@ -42,8 +42,7 @@ def write(client, log, *records, **fields):
 
 def conflict(call, offset, term):
     info = expect(call, Code.ABORTED).info
-    equal((info.reason, info.metadata.get("offset"), info.metadata["term"]),
-          ("CONFLICT", None if offset is None else str(offset), term))
+    equal((info.reason, info.metadata["offset"], info.metadata["term"]), ("CONFLICT", str(offset), term))
 
 
 def stale(call, cause):
@@ -139,7 +138,7 @@ def an_id_is_stored_once(_, name, client):
     conflict(lambda: write(client, log, event(b"a", b"changed", ids=[b"x"])), 2, "id")
     conflict(lambda: write(client, log, first, event(b"c", b"2", ids=[b"y"])), 3, "id")
     conflict(lambda: write(client, log, first, event(b"c", ids=[b"new"])), 2, "id")
-    conflict(lambda: write(client, log, event(b"c", ids=[b"z"]), event(b"d", ids=[b"z"])), None, "id")
+    invalid(lambda: write(client, log, event(b"c", ids=[b"z"]), event(b"d", ids=[b"z"])), "the same id")
     many = [event(b"k", ids=[b"%d" % n]) for n in range(500)]
     equal([write(client, log, *many).ids_exist for _ in range(2)], [False, True])
     client.truncate(log, 3)

@@ -12,9 +12,10 @@ extension OperationError {
         conflict: "id", why,
         "an id of this write belongs to a write that differs or is partly removed")
     case .repeatedID:
+      // No conflict, because a client would read again and repeat the write for ever.
       self.init(
-        reason: .conflict,
-        "two records for the log \"\(log)\" have the same id: nothing was written",
+        reason: .invalidArgument,
+        "records[].headers: two records for the log \"\(log)\" have the same id: give it to only one",
         metadata: [("log", log), ("term", "id")])
     case .restored: self.init(stale: "restored", why, "the cluster was restored or recovered")
     case .recreated:
