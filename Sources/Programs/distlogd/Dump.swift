@@ -3,6 +3,7 @@ import ClientProgram
 import CommitLog
 import Foundation
 import JSON
+import enum LogAPI.LogName
 import KafkaRecords
 import Replication
 import LogState
@@ -20,7 +21,7 @@ struct Dump: ParsableCommand {
 
   @Argument(help: "The data folder.")
   var folder: String
-  @Option(name: .long, help: "The log to print.")
+  @Option(name: .long, help: "The log to print, or a partition such as orders@0.")
   var log = "default"
   @Option(name: .long, help: "The first offset to print (default: the log's start).")
   var from: UInt64?
@@ -66,10 +67,10 @@ struct Dump: ParsableCommand {
         try CommitLog.dump(
           folder: folder, from: from, .withCodecs, { print($0, isOpen: false) }, skipped: skipped)
       } else if try !LogTable.dump(
-        log, folder: folder, from: from, .withCodecs, print, skipped: skipped)
+        LogName.canonical(log), folder: folder, from: from, .withCodecs, check: requireOnePartition,
+        print, skipped: skipped)
       {
-        FileHandle.standardError.write(Data("distlogd: \(folder) has no log \"\(log)\"\n".utf8))
-        throw ArgumentParser.ExitCode.validationFailure
+        throw refusal("\(folder) has no log \"\(log)\"")
       }
     } catch let code as ArgumentParser.ExitCode {
       throw code
@@ -79,6 +80,17 @@ struct Dump: ParsableCommand {
     }
     flush()
     if faults > 0 { throw ExitCode(10) }
+  }
+
+  private func requireOnePartition(among count: UInt32) throws {
+    guard count > 1, LogName.isPlain(log) else { return }
+    throw refusal(
+      "\"\(log)\" has \(count) partitions: name one, from \(log)@0 to \(log)@\(count - 1)")
+  }
+
+  private func refusal(_ text: String) -> ArgumentParser.ExitCode {
+    FileHandle.standardError.write(Data("distlogd: \(text)\n".utf8))
+    return .validationFailure
   }
 
   private static func writeRow(_ record: Record, isOpen: Bool, to line: inout OutputBuffer) {

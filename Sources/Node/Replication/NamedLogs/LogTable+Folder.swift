@@ -5,14 +5,16 @@ import Maintenance
 
 extension LogTable {
   /// Like `CommitLog.dump`, for a named log. Returns false if the folder has no log of this name.
+  /// - Parameter check: gets the number of partitions of the log's topic, before any record is read.
   package static func dump(
     _ name: String, folder path: String, from start: UInt64?, _ options: CommitLog.Options,
-    _ record: (Record, _ isOpen: Bool) -> Bool,
+    check: (UInt32) throws -> Void, _ record: (Record, _ isOpen: Bool) -> Bool,
     skipped: (String) -> Void
   ) throws -> Bool {
     // Damage is reported when the records are read.
     let logs: LogTable = try read(folder: path, skipped: { _ in })
     guard let log = logs[name] else { return false }
+    try check(log.partitions)
     let openRecords: DeletionVector = logs.openRecords(in: log.id)
     let first: UInt64 = max(start ?? 0, log.offsets.lowerBound)
     try CommitLog.dump(
