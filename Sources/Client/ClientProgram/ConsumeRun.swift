@@ -21,6 +21,9 @@ package final class ConsumeRun {
     }
   }
 
+  /// A write takes no further batch once the messages of its batches have this size.
+  private static let bytesInWrite: Int = 128 << 10
+
   private let client: DistlogClient
   private let writer: RecordWriter
   private let limits: Limits
@@ -160,22 +163,36 @@ package final class ConsumeRun {
         throw error
       }
       guard let batch else { return }
-      try take(batch)
+      try take(batch, from: session)
     }
     if isFull, let shortfall = session.shortfall { throw shortfall }
   }
 
-  private func take(_ batch: RecordBatch) throws {
-    summary.lostRecords += batch.lostRecords
-    if let warning = LossText.warning(for: batch) { notes.warn(warning) }
+  /// Prints a batch, and in the same write the small ones that have arrived after it.
+  private func take(_ first: RecordBatch, from session: ConsumeSession) throws {
+    summary.lostRecords += first.lostRecords
+    if let warning = LossText.warning(for: first) { notes.warn(warning) }
     let before: Int = reader.bytesWritten
-    let whole = try render(batch, limit: .max, after: before)
-    cursor?.add(printed, of: batch)
+    var (batches, whole, next): ([RecordBatch], Summary, RecordBatch?) = ([], summary, first)
+    var received: Int = 0
+    buffer.removeAll()
+    while let batch = next {
+      whole = try render(batch, addingTo: whole, limit: .max, after: before)
+      cursor?.add(printed, of: batch)
+      batches.append(batch)
+      received += batch.messageBytes
+      let isEnough: Bool = received >= Self.bytesInWrite || limits.isReached(by: whole)
+      next = isEnough ? nil : session.nextIfReady()
+    }
     do {
       try buffer.withUnsafeBytes { try reader.write($0) }
     } catch {
-      // Format the batch again, to count only the records that were written completely.
-      summary = try render(batch, limit: reader.bytesWritten - before, after: before)
+      // Format the batches again, to count only the records that were written completely.
+      buffer.removeAll()
+      for batch in batches {
+        summary = try render(
+          batch, addingTo: summary, limit: reader.bytesWritten - before, after: before)
+      }
       throw error
     }
     summary = whole
@@ -183,11 +200,12 @@ package final class ConsumeRun {
     notes.progress(records: summary.records, bytes: summary.bytes)
   }
 
-  /// Formats a batch into `buffer`. Returns `summary` plus the records whose text ends in the first `limit` bytes.
+  /// Appends the text of a batch to `buffer`. Returns `summary` plus the records whose text ends in the first `limit` bytes.
   ///
-  /// - Parameter earlier: the size of the output before this batch.
-  private func render(_ batch: RecordBatch, limit: Int, after earlier: Int) throws -> Summary {
-    buffer.removeAll()
+  /// - Parameter earlier: the size of the output before `buffer`.
+  private func render(
+    _ batch: RecordBatch, addingTo summary: Summary, limit: Int, after earlier: Int
+  ) throws -> Summary {
     printed = []
     if keeper != nil { printed.reserveCapacity(batch.count) }
     var counted = summary

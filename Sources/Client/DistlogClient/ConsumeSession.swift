@@ -113,6 +113,19 @@ package final class ConsumeSession {
     return nil
   }
 
+  /// In a read of several logs, the next batch if it has arrived and has nothing to report but its records. Where logs are
+  /// interleaved, nearly each record is a batch, and a caller can handle many of them together.
+  package func nextIfReady() -> RecordBatch? {
+    guard options.readsSeveral, !awaitsPosition,
+      let batch = stream?.take(if: { batch in
+        batch.count > 0 && batch.lostRecords == 0 && batch.gap == nil
+          && (try? options.requireAllPartitions(in: batch)) != nil
+      })
+    else { return nil }
+    options.advance(past: batch)
+    return batch
+  }
+
   /// Servers go on after a gap, whatever `lost` says. The error can wait only if the read ends.
   private func checkGap(of batch: RecordBatch) throws(DistlogError) {
     // A server ends the read of a topic at a loss. Its gaps are about the deletion of other logs.

@@ -15,6 +15,8 @@ final class ConsumeStream: @unchecked Sendable {
   private struct Shared {
     /// Batches not consumed yet. Invariant: their bytes fit in one flow-control window.
     var batches = CircularBuffer<RecordBatch>()
+    /// The size of the batches that are consumed, but not given back to flow control yet.
+    var consumedBytes: Int = 0
     var waiter: Waiter?
     /// How the call ended; nil while it is open.
     var end: Result<Void, DistlogError>?
@@ -25,6 +27,9 @@ final class ConsumeStream: @unchecked Sendable {
     var position: UInt64 = 0
     var history: UInt64 = 0
   }
+
+  /// Giving bytes back wakes the event loop, so small batches do that together.
+  private static let bytesGivenBackAtOnce: Int = 64 << 10
 
   private let channel: RPCChannel
   private let shared = Mutex(Shared())
@@ -58,19 +63,32 @@ final class ConsumeStream: @unchecked Sendable {
   // MARK: - On any thread
 
   /// Returns the next batch; nil after the last. Only one task may wait at a time. Throws CANCELLED if it is cancelled.
-  func next() async throws(DistlogError) -> RecordBatch? {
+  func next(isolation actor: isolated (any Actor)? = #isolation) async throws(DistlogError)
+    -> RecordBatch?
+  {
     while true {
-      let (batch, end) = shared.withLock { ($0.batches.popFirst(), $0.end) }
-      if let batch {
-        if end == nil { channel.eventLoop.execute { self.call?.giveBack(batch.messageBytes) } }
-        return batch
-      }
-      if let end {
+      if let batch = take(if: { _ in true }) { return batch }
+      if let end = shared.withLock({ $0.batches.isEmpty ? $0.end : nil }) {
         try end.get()
         return nil
       }
       await arrival()
     }
+  }
+
+  /// The next batch, if it has arrived and is wanted.
+  func take(if isWanted: (RecordBatch) -> Bool) -> RecordBatch? {
+    let (batch, bytes): (RecordBatch?, Int) = shared.withLock { shared in
+      guard shared.batches.first.map(isWanted) == true else { return (nil, 0) }
+      let batch: RecordBatch = shared.batches.removeFirst()
+      shared.consumedBytes += batch.messageBytes
+      guard shared.end == nil,
+        shared.batches.isEmpty || shared.consumedBytes >= Self.bytesGivenBackAtOnce
+      else { return (batch, 0) }
+      return (batch, exchange(&shared.consumedBytes, with: 0))
+    }
+    if bytes > 0 { channel.eventLoop.execute { self.call?.giveBack(bytes) } }
+    return batch
   }
 
   private func arrival() async {

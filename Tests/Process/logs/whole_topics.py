@@ -19,6 +19,7 @@ from harness.clients.streams import Stream, has
 from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
 from harness.clients.wholetopics import numbers, read
 from harness.kafka import kafkaclients, kafkas
+from harness.storage.offlinetools import distlogd
 from harness.storage.packfiles import files
 from harness.workers.groupcalls import Group, invalid, refused
 
@@ -138,6 +139,27 @@ def partition_0_has_an_explicit_name(cluster, client):
         for method in "PUT", "POST", "DELETE":
             answer = http(cluster, method, f"/v1/stream/{name}", headers={"Stream-Closed": str(method == "POST")})
             equal(answer.reason(), "LOG_PARTITIONS")
+
+
+@check
+def dump_takes_a_partition_and_refuses_the_name_of_several(cluster, client):
+    client.create("dumped", partitions=2)
+    for number in range(2):
+        client.produce(f"dumped@{number}", b"in %d" % number)
+    folder = cluster.leader().data
+    for number in range(2):
+        true(f'"in {number}"' in distlogd("dump", folder, "--log", f"dumped@{number}", "-o", "table"), "the record is printed")
+    equal(distlogd("dump", folder, "--log", "dumped", code=64), "")
+
+
+@check
+def the_command_line_prints_and_commits_interleaved_records_exactly(cluster, client):
+    client.create("mixed", partitions=100)
+    values = [b"%04d" % number + bytes(200).hex().encode() for number in range(1000)]
+    for first in range(0, len(values), 100):
+        client.produce_all(*(request(f"mixed@{number}", value) for number, value in enumerate(values[first:first + 100])))
+    parts = [cluster.client("consume", "mixed", "--cursor", "c", *limit).split() for limit in (["-n", "333"], ["-n", "1"], [])]
+    equal(parts, [values[:333], values[333:334], values[334:]])
 
 
 @check
