@@ -11,6 +11,21 @@ package struct LogTable: Sendable, Equatable {
     let id: UInt64
   }
 
+  /// Sums that would otherwise need a scan of all logs. They wrap around.
+  private struct Totals {
+    var records: UInt64 = 0
+    var recordsEver: UInt64 = 0
+    /// The number of logs that do not start at offset 0.
+    var trimmed: UInt64 = 0
+
+    /// - Parameter sign: 1 to add the log, or `.max` to take it away.
+    @inline(__always) mutating func add(_ log: borrowing NamedLog, times sign: UInt64) {
+      if !log.isNotes { records &+= sign &* log.records }
+      recordsEver &+= sign &* log.offsets.upperBound
+      if log.offsets.lowerBound > 0 { trimmed &+= sign }
+    }
+  }
+
   private var logs = SortedTree<NamedLog>()
   /// A log that gets one part after another. Replaces its element of `logs`, so that its commits copy no nodes.
   private var busy: NamedLog?
@@ -29,6 +44,7 @@ package struct LogTable: Sendable, Equatable {
   var firstID: UInt64 = 0
   /// The sum of `NamedLog.bytes`.
   package private(set) var bytes: UInt64 = 0
+  private var totals: Totals = Totals()
   /// Number of logs in `limited`. Idle logs without limits cost retention no scan.
   private var limitedCount = 0
   /// Number of logs that await compaction.
@@ -79,6 +95,15 @@ package struct LogTable: Sendable, Equatable {
     guard isBusy(id), let log = busy else { return logs.find(id, body) != nil }
     withUnsafePointer(to: log, body)
     return true
+  }
+
+  /// Whether a log exists and has records. Faster than a copy of the log.
+  package func hasRecords(_ id: UInt64) -> Bool {
+    var count: UInt64 = 0
+    _ = visit(id) {
+      count = $0.pointee.parts.endOffset - $0.pointee.start.offset - $0.pointee.parts.removed.count
+    }
+    return count > 0
   }
 
   package func expiresWhenIdle(_ id: UInt64) -> Bool {
@@ -135,11 +160,9 @@ package struct LogTable: Sendable, Equatable {
   func scan(_ body: (UnsafePointer<NamedLog>) -> Void) { settled.scan(body) }
 
   /// The sum of the logs' end offsets.
-  package var recordsEver: UInt64 {
-    var sum: UInt64 = 0
-    settled.scan { sum &+= $0.pointee.offsets.upperBound }
-    return sum
-  }
+  package var recordsEver: UInt64 { totals.recordsEver }
+  /// Number of records in all logs, without the deleted ones and the notes of queues.
+  package var records: UInt64 { totals.records }
 
   /// The log with the oldest record; nil if none has records.
   package var oldest: NamedLog? {
@@ -168,6 +191,7 @@ package struct LogTable: Sendable, Equatable {
   /// The logs that may have deleted records in this entry or a later one.
   package func trimmed(fromEntry index: UInt64) -> [NamedLog] {
     var found: [NamedLog] = []
+    guard totals.trimmed > 0 else { return found }
     scan { if $0.pointee.isTrimmed(fromEntry: index) { found.append($0.pointee) } }
     return found
   }
@@ -198,6 +222,7 @@ package struct LogTable: Sendable, Equatable {
       }
       if log.isQueue { (jobs, queueCount) = (jobs - log.jobs, queueCount - 1) }
       bytes -= log.bytes
+      totals.add(log, times: .max)
       if log.isLimited { limitedCount -= 1 }
       if log.awaitsCompaction { awaitingCount -= 1 }
       vectorBytes -= log.limitedVectorBytes
@@ -260,7 +285,10 @@ package struct LogTable: Sendable, Equatable {
   mutating func update(_ id: UInt64, _ body: (inout NamedLog) -> Void) {
     var (sum, count, producers) = (bytes, limitedCount, producerCount)
     var (awaiting, unfinished): (Int, UInt64) = (awaitingCount, jobs)
+    var others: Totals = totals
     func counting(_ log: inout NamedLog) {
+      others.add(log, times: .max)
+      defer { others.add(log, times: 1) }
       if log.awaitsCompaction { awaiting -= 1 }
       defer { if log.awaitsCompaction { awaiting += 1 } }
       unfinished -= log.jobs
@@ -278,7 +306,7 @@ package struct LogTable: Sendable, Equatable {
       logs.change(id, counting)
     }
     (bytes, limitedCount, producerCount) = (sum, count, producers)
-    (awaitingCount, jobs) = (awaiting, unfinished)
+    (awaitingCount, jobs, totals) = (awaiting, unfinished, others)
   }
 
   /// Gives the logs the deletion vectors that they have in `other`. Only for deliberate bugs.
@@ -315,6 +343,7 @@ package struct LogTable: Sendable, Equatable {
   private mutating func insert(_ log: NamedLog) {
     guard logs[log.id] == nil else { return }
     bytes += log.bytes
+    totals.add(log, times: 1)
     producerCount += log.producerCount
     if log.isLimited { limitedCount += 1 }
     if log.awaitsCompaction { awaitingCount += 1 }

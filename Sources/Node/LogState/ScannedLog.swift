@@ -20,14 +20,17 @@ package struct ScannedLog: Sendable {
     lastPossiblyDeletedEntry = 0
   }
 
-  fileprivate init(_ log: borrowing NamedLog) {
-    label = LogLabel(id: log.id, name: log.name, belongsToQueue: log.belongsToQueue)
-    offsets = log.offsets
-    partitions = log.partitions
-    removed = log.removed
-    let start: NamedLogStart = log.start
-    let place: RunPlace? = log.lastDeleted
-    lastPossiblyDeletedEntry = place?.entry ?? (start.lacksPart ? UInt64.max : start.index)
+  /// Reads single fields. A call of a method would copy the whole log.
+  fileprivate init(_ log: UnsafePointer<NamedLog>) {
+    let start: NamedLogStart = log.pointee.start
+    label = LogLabel(
+      id: log.pointee.parts.log, name: log.pointee.name, belongsToQueue: log.pointee.belongsToQueue)
+    offsets = start.offset..<log.pointee.parts.endOffset
+    partitions = log.pointee.partitions
+    removed = log.pointee.parts.removed
+    lastPossiblyDeletedEntry =
+      start.offset == 0
+      ? 0 : log.pointee.lastDeleted?.entry ?? (start.lacksPart ? UInt64.max : start.index)
   }
 }
 
@@ -35,7 +38,7 @@ extension LogTable {
   /// Nil if no named log has this id.
   package func scanned(id: UInt64) -> ScannedLog? {
     var found: ScannedLog?
-    _ = visit(id) { found = ScannedLog($0.pointee) }
+    _ = visit(id) { found = ScannedLog($0) }
     return found
   }
 }

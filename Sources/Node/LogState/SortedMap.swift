@@ -13,8 +13,9 @@ package struct SortedMap<Key: Comparable & Sendable, Value: Sendable>: Sendable 
 
   package var count: Int { pairs.count }
   package var isEmpty: Bool { pairs.count == 0 }
-  package var keys: [Key] { pairs.all.map(\.key) }
-  package var values: [Value] { pairs.all.map(\.value) }
+  // In generic code, a key path would be built at each call.
+  package var keys: [Key] { isEmpty ? [] : pairs.all.map { $0.key } }
+  package var values: [Value] { isEmpty ? [] : pairs.all.map { $0.value } }
 
   /// The first values from `key` on.
   package func values(from key: Key, limit: Int) -> [Value] {

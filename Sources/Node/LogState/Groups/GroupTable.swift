@@ -62,7 +62,11 @@ package struct GroupTable: Sendable, Equatable {
   /// Removes the groups whose only log is one of these.
   package mutating func removeAll(of logs: Set<UInt64>) {
     guard !isEmpty, !logs.isEmpty else { return }
-    for group in all where group.source.soleLog.map(logs.contains) == true { remove(group.name) }
+    var names: [String] = []
+    groups.scan {
+      if let log = $0.pointee.source.soleLog, logs.contains(log) { names.append($0.pointee.name) }
+    }
+    for name in names { remove(name) }
   }
 
   mutating func beginHistory(_ history: UInt64) {

@@ -307,6 +307,7 @@ package final class OrderReader<D: Disk> {
   /// Throws `offsetTruncated` if `skipRemoved` is needed.
   /// - Parameter passDeleted: gets the runs of deleted logs in whole entries, with the numbers of their records in the entry.
   /// - Parameter only: covers the wanted logs. Then most other entries are not read, and `passDeleted` is not called.
+  @_specialize(where D == LinuxDisk)
   package func read(
     _ position: inout OrderPosition, through last: UInt64, _ logs: Logs,
     _ isWanted: (LogLabel) -> Bool, only: TopicList? = nil, take: (Found) -> Int?,

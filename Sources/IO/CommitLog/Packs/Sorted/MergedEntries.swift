@@ -38,6 +38,7 @@ final class MergedEntries: CachedValue, @unchecked Sendable {
     _ isWanted: (PartHeader) -> Bool
   ) -> UInt64 {
     let last: UInt64 = min(indexes.upperBound, pieces.indexes.upperBound)
+    bytes.reserveCapacity(min(maxBytes, pieces.bytes.count) / 2 * 3)
     return pieces.bytes.withUnsafeBytes { all in
       var current: UInt64 = indexes.lowerBound
       for (index, byte) in starts[
@@ -68,6 +69,12 @@ extension PackLoader {
     guard let section = pack.sections(from: index).first,
       section.logs.count >= MergedEntries.leastLogs, logs.map(section.logs.overlaps) != false
     else { return nil }
+    // Listing the blocks costs more than a step of the reader.
+    if let known: MergedEntries = cache?.value(
+      .init(.longMerged, pack.id, section.entries.lowerBound)), index <= known.lastEntry
+    {
+      return known
+    }
     let all: [PackBlock] = try blocks(of: section, in: pack)
     let unwanted: Int = all.reduce(0) { $0 + (logs?.overlaps($1.logs) == false ? $1.rawBytes : 0) }
     guard 4 * unwanted <= 3 * all.reduce(0, { $0 + $1.rawBytes }) else { return nil }
