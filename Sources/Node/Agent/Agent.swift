@@ -366,7 +366,7 @@ package final class Agent: Sendable {
       var check = SurroundingsCheck(runner, alarms) {
         gate.rulesHash
       } queues: {
-        await (try? slot.current.get())?.core.queues.summaries() ?? []
+        await (try? slot.current.get())?.core.queues.summariesForAlarms() ?? []
       }
       await check.run()
       _ = await (seeds, erasures)

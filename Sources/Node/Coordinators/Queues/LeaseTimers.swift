@@ -38,6 +38,8 @@ struct LeaseTimers {
     let lease: UInt64? = worker.jobs.isEmpty ? nil : UInt64(worker.leaseMs) * 1_000_000
     let began: Instant = continues ? timers[worker.id]?.began ?? now : now
     timers[worker.id] = Timer(deadline: now, began: began, lease: lease)
+    // Otherwise an idle queue would wake up once more, when its last lease would have ended.
+    if timers.count == 1, lease == nil { due = .never }
     renew(worker.id, at: now, limitMs: limitMs)
   }
 

@@ -51,8 +51,13 @@ final class QueueCoordinator: Coordinator {
   func begin(_ request: QueueRequest, id: UInt64, on host: any CoordinatorHost)
     throws(CommandRefusal)
   {
-    if case .sample(let ids) = request.action {
-      let outcome: QueueOutcome = .samples(ids.map { sample(of: $0, on: host) })
+    if case .sample(let ids, let skipsQuiet) = request.action {
+      let (logs, time): (LogTable, UInt64) = (host.latest.logs, host.jobClock.earliest)
+      let outcome: QueueOutcome = .samples(
+        ids.map {
+          skipsQuiet && queues[$0]?.isQuiet(in: logs, at: time) == true
+            ? nil : sample(of: $0, on: host)
+        })
       return host.emit(.resolved(id: id, .coordinated(CoordinatorAnswer(outcome))))
     }
     guard let queue = served(request.queue, on: host) else {

@@ -14,7 +14,8 @@ package struct QueueRequest: Sendable {
     case count
     /// The outcome is `samples`, for the queues with these ids; `queue` does not matter. It waits for no scan and no write, so
     /// the counts may rest on entries that are not committed yet.
-    case sample([UInt64])
+    /// With `skipsQuiet`, it leaves out those without unfinished jobs, unless they have cause for an alarm.
+    case sample([UInt64], skipsQuiet: Bool = false)
     /// The outcome is `found`, with one element for each name, or with none for an id or offset that the queue does not know.
     case find([JobName])
     /// The outcome is `found`: the first jobs from this offset on.
@@ -112,7 +113,7 @@ package enum JobList: Sendable {
 package enum QueueOutcome: Equatable, Sendable {
   case work(QueueGrant)
   case counts(QueueCounts)
-  /// Nil for a queue that does not exist.
+  /// Nil for a queue that does not exist, or is left out.
   case samples([QueueCounts?])
   case found([FoundJob])
   case changed(jobs: Int)

@@ -61,6 +61,12 @@ final class ServedQueue {
     noteBytesBeforeFull = isDiskFull ? min(noteBytesBeforeFull, noteBytes) : noteBytes
   }
 
+  /// Whether it has neither unfinished jobs nor cause for an alarm.
+  func isQuiet(in logs: LogTable, at time: UInt64) -> Bool {
+    index.scanner.failure == nil && timetable.missingZone == nil && shrunk.until <= time
+      && !logs.hasRecords(id)
+  }
+
   /// Forgets what the scans have found. Takes the state at the log's end, which is the entry `last`.
   func scanAgain(_ log: NamedLog, _ state: QueueState, _ limits: QueueLimits, last: UInt64) {
     index = QueueIndex(log, state, scanRecords: limits.scanRecords)

@@ -22,31 +22,39 @@ package struct QueueOperations: Sendable {
     return core.runner.logs.named.queueCount == 0
   }
 
-  /// All queues by name, for the metrics and the alarms. Empty unless this server leads. Waits for no disk.
+  /// All queues by name, for the metrics. Empty unless this server leads. Waits for no disk.
   package func summaries() async -> [QueueSummary] {
-    guard core.runner.isLeader, core.runner.logs.named.queueCount > 0 else { return [] }
-    return await core.queueSummaries.next { await sampleAll() } ?? []
+    guard leadsQueues else { return [] }
+    return await core.queueSummaries.next { await sample(skipsQuiet: false) } ?? []
   }
 
-  private func sampleAll() async -> [QueueSummary] {
+  /// The same for the alarms: only the queues that have unfinished jobs, or cause for an alarm.
+  package func summariesForAlarms() async -> [QueueSummary] {
+    leadsQueues ? await sample(skipsQuiet: true) : []
+  }
+
+  private var leadsQueues: Bool { core.runner.isLeader && core.runner.logs.named.queueCount > 0 }
+
+  private func sample(skipsQuiet: Bool) async -> [QueueSummary] {
     let ids: [UInt64] = await core.runner.readState { $0.queues.ids } ?? []
     let table: LogTable = core.runner.logs.named
-    let logs: [NamedLog] = ids.compactMap { table[id: $0] }.sorted { $0.name < $1.name }
     var all: [QueueSummary] = []
-    all.reserveCapacity(logs.count)
-    for start in stride(from: 0, to: logs.count, by: Self.maxSamplesAtOnce) {
-      let some: ArraySlice<NamedLog> = logs[start...].prefix(Self.maxSamplesAtOnce)
+    for start in stride(from: 0, to: ids.count, by: Self.maxSamplesAtOnce) {
+      let some: [UInt64] = Array(ids[start...].prefix(Self.maxSamplesAtOnce))
       let outcome: CommandOutcome = await core.runner.request(
-        .queue(QueueRequest(0, .sample(some.map(\.id)))), by: nil)
+        .queue(QueueRequest(0, .sample(some, skipsQuiet: skipsQuiet))), by: nil)
       guard case .samples(let samples)? = outcome.answer(as: QueueOutcome.self) else { return [] }
-      for case (let log, let counts?) in zip(some, samples) {
+      for case (let id, let counts?) in zip(some, samples) {
+        guard let log = table[id: id] else { continue }
         all.append(
           QueueSummary(
             info: QueueInfo(log, counts), readFailure: counts.readFailure,
             missingZone: counts.missingZone, skippedTimes: counts.skippedTimes))
       }
     }
-    return all
+    // A summary is large, and slow to move.
+    let names: [String] = all.map(\.info.name)
+    return names.indices.sorted { names[$0] < names[$1] }.map { all[$0] }
   }
 
   static func check(_ name: String) throws(OperationError) {

@@ -75,6 +75,8 @@ final class QueueTranscript {
     case "repeat": workers[words[1]]?.last.map { submit($0, as: words[1]) }
     case "count": try submit(.count, words)
     case "sample": try submit(.sample(words.dropFirst().map { try log($0).id }), words)
+    case "alarms":
+      try submit(.sample(words.dropFirst().map { try log($0).id }, skipsQuiet: true), words)
     case "find":
       try submit(.find([UInt64(words[2]).map(JobName.offset) ?? .id(id(words))]), words)
     case "cancel":
