@@ -47,6 +47,7 @@ BENCHMARKS: dict[str, Benchmark] = {
                         "loads/celery_rows.py"),
     "events": Benchmark("histories and guards beside JetStream and PostgreSQL, which must be installed", "loads/event_rows.py",
                         (EVENT_PEERS,), {"OLD": "--old"}),
+    "features": Benchmark("calls through each interface: small, large, and beside unrelated logs", "loads/feature_rows.py"),
     "logs": Benchmark("100,000 named logs", "drivers/logs.sh"),
     "many": Benchmark("prefixes, replays, lists and idle queues among thousands of logs", "loads/many_rows.py"),
     "bursts": Benchmark("bursts of writes to 90,000 logs", "loads/measure_bursts.py"),
