@@ -47,6 +47,7 @@ struct WaitingWorkers {
   mutating func remove(_ worker: UInt64) -> Waiter? {
     guard let waiter = byWorker.removeValue(forKey: worker) else { return nil }
     byCall[waiter.request.call] = nil
+    if isEmpty { due = .never }
     return waiter
   }
 
