@@ -164,12 +164,14 @@ def an_erasure_between_the_pages_of_a_history_makes_its_guard_stale(cluster):
 def an_erasure_of_a_key_that_passes_for_base64_is_refused(cluster):
     log, texts = Log(cluster, "erased"), ["3f2b8c1e-7a4d-4e9b-9c55-0d1f6a2b7c90", "anna", "cy", "user_17", "a/b"]
     log.post(*({"key": text, "tags": [text]} for text in texts))
+    encoded = [base64.b64encode(text.encode()).decode() for text in texts]
     for field in "keys", "tags":
         for text in texts:
-            answer = log.erase(**{field: [text]})
+            answer = log.erase(**{field: ["none"] * 5 + [encoded[0], text]})
             equal((answer.status, "must be base64" in answer.json().get("message", "")), (400, True), answer.body)
-    encoded = [base64.b64encode(text.encode()).decode() for text in texts]
     equal([log.erase(keys=encoded).json().get("records") for _ in range(2)], ["5", None])
+    log.post({"key": "MT"})  # as base64, that stands for "1", too
+    equal(log.erase(keys=["MQ=="]).status, 200)
 
 
 @check
@@ -241,6 +243,7 @@ def what_cannot_be_obeyed_is_refused(cluster):
     refused(log.ask("GET", "/v1/keys/private?key=a&key=b"), 400, says="more than once")
     for query in (
         "tag=",
+        "offset=1.5",
         "key=a&key=",
         "backward",
         *(f"backward=true&{more}" for more in ("live=sse", "tail=1", "offset=-1", "partitions=all")),

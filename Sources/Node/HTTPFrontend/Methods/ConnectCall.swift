@@ -18,6 +18,8 @@ struct ConnectCall {
   private static let binary: String = "application/proto"
 
   let isJSON: Bool
+  /// A second call of Erase, for `UnencodedTerms`.
+  var probe: BridgedCall?
   private let timeout: Duration?
   private let method: ProtobufSchema.Method
   private let call: BridgedCall
@@ -47,14 +49,17 @@ struct ConnectCall {
 
   func run() {
     guard isJSON else { return start(Array(reply.request.body.readableBytesView)) }
-    reply.examineBody { (message: Result<[UInt8], OperationError>) in
-      switch message {
-      case .success(let bytes): start(bytes)
+    reply.examineBody { (messages: Result<(own: [UInt8], dryRun: [UInt8]?), OperationError>) in
+      switch messages {
+      case .success(let (bytes, nil)): start(bytes)
+      case .success(let (bytes, dryRun?)): start(bytes, unlessMatched: dryRun)
       case .failure(let error): reply.fail(error)
       }
     } _: { [type = method.request, path = method.path] text, _ throws(OperationError) in
       try Self.refuseEmptyName(in: text, of: path)
-      return try Self.message(type, in: text)
+      let message: [UInt8] = try Self.message(type, in: text)
+      let isErasure: Bool = path == LogMethod.erase.path
+      return (message, isErasure ? try UnencodedTerms.dryRun(of: message, writtenAs: text) : nil)
     }
   }
 
@@ -95,7 +100,29 @@ struct ConnectCall {
     }
   }
 
+  /// If the dry run fails, the erasure itself meets the same cause, and gets its audit line.
+  private func start(_ message: [UInt8], unlessMatched dryRun: [UInt8]) {
+    guard let probe else { return start(message) }
+    start(dryRun, as: probe) { result in
+      guard let refusal = (try? result.get()).flatMap(UnencodedTerms.refusal) else {
+        return start(message)
+      }
+      reply.fail(refusal)
+    }
+  }
+
   private func start(_ message: [UInt8]) {
+    start(message, as: call) { result in
+      switch result {
+      case .success(let response): respond(response)
+      case .failure(let status): reply.fail(OperationError(status))
+      }
+    }
+  }
+
+  private func start(
+    _ message: [UInt8], as call: BridgedCall, then end: @escaping (Result<[UInt8], Status>) -> Void
+  ) {
     guard reply.exchange.isOpen else { return }
     let passed: Headers = reply.request.headers.filter { Self.passedHeaders.contains($0.name) }
     reply.isLogged = true
@@ -109,8 +136,7 @@ struct ConnectCall {
       switch event {
       // From now on, the call ends if its client leaves.
       case .waiting: reply.exchange.isLive = true
-      case .ended(.success(let response)): respond(response)
-      case .ended(.failure(let status)): reply.fail(OperationError(status))
+      case .ended(let result): end(result)
       }
     }
     // No job may go to a worker that has left.

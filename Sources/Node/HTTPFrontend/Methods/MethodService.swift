@@ -57,7 +57,11 @@ package struct MethodService: Sendable {
       throw .notImplemented(
         "\(method.path) is a streaming method: call it with gRPC, or use /v1/stream/<log>")
     }
-    let connect = try ConnectCall(method, call, reply)
+    var connect = try ConnectCall(method, call, reply)
+    if connect.isJSON, method.path == LogMethod.erase.path {
+      connect.probe = server.call(
+        method.path, by: bridged, requestID: reply.request.id, on: reply.eventLoop)
+    }
     if bodyBytes ?? .max > Self.maxUncheckedBytes, let refusal = call.refusal {
       throw OperationError(refusal)
     }

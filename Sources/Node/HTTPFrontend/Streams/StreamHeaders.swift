@@ -173,7 +173,11 @@ enum StreamOffset {
   /// The offset after a page of a history ends with a dot and its guard's count of erasures. The next page keeps that count,
   /// so an erasure between the pages makes the last guard stale.
   static func erasures(in text: String) -> UInt64? {
-    text.firstIndex(of: ".").flatMap { parse(String(text[$0...].dropFirst())) }
+    let parts: [Substring] = text.split(separator: ".", omittingEmptySubsequences: false)
+    guard parts.count == 2, parts[0].utf8.count >= 20, let count = parse(String(parts[1])),
+      count > 0
+    else { return nil }
+    return count
   }
 
   /// The id of the event with the record before `next`.

@@ -7,7 +7,6 @@ import LogState
 import ReplicaAccess
 import Replication
 import Terms
-import TextFormats
 
 /// One call of Erase, on the leader.
 ///
@@ -63,7 +62,6 @@ struct Eraser {
     guard await core.runner.linearizableEnd() != nil else { throw OperationError(.noLeader) }
     if !offsets.isEmpty { try await checkOffsets() }
     var found: [Finding] = try await search()
-    if found.isEmpty, !terms.isEmpty { try await refuseUnencodedTerms() }
     if request.dryRun {
       _ = steps(for: found)
     } else {
@@ -88,34 +86,6 @@ struct Eraser {
       last >= available.upperBound
     else { return }
     throw .offsetOutOfRange(offset: last, available: available)
-  }
-
-  /// In JSON, keys and tags are base64. Many plain ones, such as each UUID, pass for that, and then match nothing. Such an
-  /// erasure would look like a success, so this searches for the texts that decode to the request's first terms.
-  /// Each has at most 32, so they fit in one `TermSet`.
-  private func refuseUnencodedTerms() async throws(OperationError) {
-    var other: EraseRequest = request
-    other.keys = Array(request.keys.prefix(4).flatMap(Self.texts))
-    other.tags = Array(request.tags.prefix(4).flatMap(Self.texts))
-    var probe: Eraser = try Eraser(other, call)
-    guard try await !probe.search().isEmpty else { return }
-    throw .invalid(
-      request.keys.isEmpty ? "tags" : "keys",
-      "records have this text, but in JSON it must be base64: encode it. Nothing was erased")
-  }
-
-  /// Without padding. The last digit may have any bits beyond the last byte.
-  private static func texts(decodingTo term: [UInt8]) -> Set<[UInt8]> {
-    let spareBits: Int = [0, 4, 2][term.count % 3]
-    var texts: Set<[UInt8]> = []
-    for spare in 0..<1 << spareBits {
-      let longer: [UInt8] = term + [UInt8(spare << (8 - spareBits))]
-      for alphabet in [Base64.Alphabet.standard, .urlSafe] {
-        let text: String = Base64.encode(longer, alphabet: alphabet)
-        texts.insert(Array(text.utf8.prefix((4 * term.count + 2) / 3)))
-      }
-    }
-    return texts
   }
 
   // MARK: Searching
