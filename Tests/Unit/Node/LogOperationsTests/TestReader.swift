@@ -97,8 +97,10 @@ extension TestServer {
     var request = OrderRequest(try LogSelection(logs))
     (request.position, request.reportsAllGaps) = (position, true)
     let source = try OrderSource(request, BatchLimits(records: 2, bytes: 1 << 10), context)
-    return try await TestReader(source, at: self) {
-      $0.gap.map { [$0.rawValue] } ?? storedValues($0.records)
+    return try await TestReader(source, at: self) { batches in
+      batches.all.flatMap {
+        $0.gap.map { [$0.rawValue] } ?? storedValues(Array(batches.bytes[$0.records]))
+      }
     }
   }
 
