@@ -48,10 +48,10 @@ class AggregateRecorder(IndexedLog, persistence.AggregateRecorder):
             return []
         try:
             written = self.client.produce_all(*appends)[0]
-        except Conflict as conflict:
-            if conflict.term != "id":
+        except distlog.DistlogError as error:  # a conflict, or one id twice
+            if error.metadata.get("term") != "id":
                 raise
-            raise IntegrityError(conflict) from conflict
+            raise IntegrityError(error) from error
         if written.ids_exist:
             raise IntegrityError("these events are recorded already")
         return [offset + 1 for offset in written.offsets] if records else []
