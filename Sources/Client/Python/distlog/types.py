@@ -251,9 +251,9 @@ class Conflict(DistlogError):
         return self.metadata["term"]
 
     @property
-    def offset(self) -> int | None:
-        """The offset of that record in the log `metadata["log"]`; None if the write itself has one id twice."""
-        return int(self.metadata["offset"]) if "offset" in self.metadata else None
+    def offset(self) -> int:
+        """The offset of that record in the log `metadata["log"]`."""
+        return int(self.metadata["offset"])
 
 
 class GuardStale(DistlogError):
