@@ -7,6 +7,7 @@ events.py [CHECK ...]
 import base64
 import concurrent.futures
 import json
+import signal
 import subprocess
 import sys
 
@@ -56,10 +57,9 @@ class Log:
             "POST", f"/log.v1.Log/{method}", json.dumps({"log": self.name, **request}), {"Content-Type": "application/json"}
         )
 
-    def erase(self, **request):
-        return self.ask(
-            "POST", "/log.v1.Logs/Erase", json.dumps({"log": self.name, **request}), {"Content-Type": "application/json"}
-        )
+    def erase(self, headers=None, **request):
+        headers = {"Content-Type": "application/json", **(headers or {})}
+        return self.ask("POST", "/log.v1.Logs/Erase", json.dumps({"log": self.name, **request}), headers)
 
 
 def offsets(answer):
@@ -172,6 +172,21 @@ def an_erasure_of_a_key_that_passes_for_base64_is_refused(cluster):
     equal([log.erase(keys=encoded).json().get("records") for _ in range(2)], ["5", None])
     log.post({"key": "MT"})  # as base64, that stands for "1", too
     equal(log.erase(keys=["MQ=="]).status, 200)
+
+
+@check
+def such_an_erasure_does_not_succeed_when_its_check_times_out(cluster):
+    log = Log(cluster, "unchecked")
+    log.post({"key": "anna"})
+    others = [node for node in cluster.nodes if node is not log.node]
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        for node in others:
+            node.freeze()
+        answer = pool.submit(log.erase, {"Connect-Timeout-Ms": "3000"}, keys=["anna"])
+        concurrent.futures.wait([answer], timeout=3.3)
+        for node in others:
+            node.signal(signal.SIGCONT)
+        true(answer.result().status in (400, 503, 504), answer.result().body)
 
 
 @check

@@ -100,13 +100,10 @@ struct ConnectCall {
     }
   }
 
-  /// If the dry run fails, the erasure itself meets the same cause, and gets its audit line.
   private func start(_ message: [UInt8], unlessMatched dryRun: [UInt8]) {
     guard let probe else { return start(message) }
     start(dryRun, as: probe) { result in
-      guard let refusal = (try? result.get()).flatMap(UnencodedTerms.refusal) else {
-        return start(message)
-      }
+      guard let refusal = UnencodedTerms.refusal(after: result) else { return start(message) }
       reply.fail(refusal)
     }
   }

@@ -1,3 +1,4 @@
+import GRPCWire
 import LogAPI
 import LogOperations
 import Protobuf
@@ -24,11 +25,18 @@ enum UnencodedTerms {
     return request.serialized()
   }
 
-  /// - Parameter response: of the dry run.
-  static func refusal(after response: [UInt8]) -> OperationError? {
-    guard (try? EraseResponse(serialized: response))?.records ?? 0 > 0 else { return nil }
-    return .badRequest(
-      "records have one of these strings as their key or tag, but here they must be base64: encode them. Nothing was erased"
-    )
+  /// Nil if the erasure may run. After a denial or an invalid request it does, to get its own answer and audit line. After any
+  /// other failure, such as an election, it might succeed unchecked.
+  static func refusal(after dryRun: Result<[UInt8], Status>) -> OperationError? {
+    switch dryRun {
+    case .failure(let status):
+      return [.permissionDenied, .invalidArgument].contains(status.code)
+        ? nil : OperationError(status)
+    case .success(let response):
+      guard (try? EraseResponse(serialized: response))?.records ?? 0 > 0 else { return nil }
+      return .badRequest(
+        "records have one of these strings as their key or tag, but here they must be base64: encode them. Nothing was erased"
+      )
+    }
   }
 }
