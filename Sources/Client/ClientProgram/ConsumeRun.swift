@@ -154,6 +154,7 @@ package final class ConsumeRun {
     session.onReconnect = { [notes] error, _ in
       Task { @MainActor in notes.warn("\(error.message); continuing over a new connection") }
     }
+    defer { if session.options.readsSeveral { summary.unchangedSince = nil } }
     while !isFull, !interrupt.isRaised {
       let batch: RecordBatch?
       do {
@@ -224,8 +225,7 @@ package final class ConsumeRun {
       counted.unchangedSince = batch.guard?.offset
     } else if counted.unchangedSince != nil {
       let isWhole: Bool = counted.records - summary.records == batch.count
-      let seen: UInt64 = isWhole ? batch.nextOffset : counted.lastOffset.map { $0 + 1 } ?? 0
-      counted.unchangedSince = batch.log.isEmpty ? seen : nil
+      counted.unchangedSince = isWhole ? batch.nextOffset : counted.lastOffset.map { $0 + 1 } ?? 0
     }
     return counted
   }

@@ -22,7 +22,8 @@ package final class ConsumeSession {
   private let seeds: Seeds
   var warnings: Warnings { seeds.warnings }
   private let timeout: Duration
-  private var options: ConsumeOptions
+  /// What is left to read. It changes when the log turns out to be a topic.
+  package private(set) var options: ConsumeOptions
   private var stream: ConsumeStream?
   /// The channel to the server of the latest attempt.
   private var channel: RPCChannel?
