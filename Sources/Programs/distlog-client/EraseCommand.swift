@@ -227,7 +227,7 @@ extension ErasureResult {
 
 extension Erasure {
   fileprivate var pendingText: String {
-    guard isSweeping else { return "everywhere, until the sweep at \(CalendarTime.format(sweep))" }
+    guard isSweeping else { return "everywhere; the sweep is due at \(CalendarTime.format(sweep))" }
     let places: [String] = pending.map { "\($0.server ?? "the bucket"): \($0.detail)" }
     return places.isEmpty ? "nowhere" : places.joined(separator: "; ")
   }
