@@ -8,7 +8,7 @@ cd "$(dirname "$0")/../.."
 out=fuzz-out
 kept=Tests/Unit/IO/FuzzTests/Corpus
 binary=.build-fuzz/release/distlog-fuzz
-all=(wire framing http2-server http2-client frame index terms image policy token kafka-request kafka-batch scram message-json s3-xml)
+all=(wire framing http2-server http2-client frame index terms image policy token kafka-request kafka-batch scram message-json record-line s3-xml)
 # The sanitizers' own memory counts against the limit, so little of what was freed is held back.
 export ASAN_OPTIONS="quarantine_size_mb=16${ASAN_OPTIONS:+:$ASAN_OPTIONS}"
 # The sanitizer tells of a crash; Swift's own backtrace would hold up the run.

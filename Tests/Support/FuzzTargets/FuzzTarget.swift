@@ -28,6 +28,8 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
   case scram
   /// A message of log.proto as JSON.
   case messageJSON = "message-json"
+  /// A line of JSON with a record, and the checks and codecs of text below its reader.
+  case recordLine = "record-line"
   /// An answer of S3 or STS in XML.
   case s3XML = "s3-xml"
 
@@ -49,6 +51,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
     case .kafkaBatch: try KafkaBatchFuzz.run(FuzzInput(input))
     case .scram: try ScramFuzz.run(FuzzInput(input))
     case .messageJSON: try MessageJSONFuzz.run(FuzzInput(input))
+    case .recordLine: try RecordLineFuzz.run(FuzzInput(input))
     case .s3XML: try S3XMLFuzz.run(FuzzInput(input))
     }
   }
@@ -70,6 +73,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
     case .kafkaBatch: KafkaBatchFuzz.seeds
     case .scram: ScramFuzz.seeds
     case .messageJSON: MessageJSONFuzz.seeds
+    case .recordLine: RecordLineFuzz.seeds
     case .s3XML: S3XMLFuzz.seeds
     }
   }
@@ -78,7 +82,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
   package var maxInputBytes: Int {
     switch self {
     case .wire, .framing, .policy, .token, .kafkaRequest, .kafkaBatch, .messageJSON, .s3XML: 4096
-    case .http2Server, .http2Client, .frame, .terms, .image, .scram: 8192
+    case .http2Server, .http2Client, .frame, .terms, .image, .scram, .recordLine: 8192
     case .index: 12_288
     }
   }
