@@ -53,7 +53,7 @@ def a_history_is_the_same_with_and_without_an_index(cluster):
 @check
 def the_history_of_a_topic_has_no_offset_for_a_guard(cluster):
     run(cluster, "log create spread --partitions 2")
-    run(cluster, "produce --log spread --key a 0")
+    run(cluster, "produce --log spread@1 --key a 0")
     equal([history(cluster, f"consume spread --key-filter {key}") for key in "ab"], [([0], None), ([], None)])
 
 
