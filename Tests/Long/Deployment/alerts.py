@@ -158,6 +158,17 @@ def queues_that_need_an_operator(cluster, prometheus):
 
 
 @check
+def a_schedule_whose_job_is_not_finished(cluster, prometheus):
+    queue = Queue(cluster.await_followers())
+
+    def finish():
+        queue.delete_schedule()
+        worker = queue.worker()
+        worker.ask([done(job) for job in worker.take()], leave=True)
+    prometheus.prove("ScheduleSkips", lambda: queue.set_schedule(every_seconds=1), finish)
+
+
+@check
 def a_transaction_that_stays_open(cluster, prometheus):
     def hang():
         cluster.create("payments")
