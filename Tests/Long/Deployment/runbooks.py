@@ -112,7 +112,7 @@ def start_a_cluster(cluster, _):
 def upgrade_and_go_back(cluster, old):
     new = servers.program("distlogd")
     for machine, program in [(cluster.nodes[0], new), (cluster.nodes[0], old), *((machine, new) for machine in cluster.nodes)]:
-        with Task(cluster, "Upgrade a cluster") as task:
+        with Task(cluster, "One server at a time") as task:
             task.run("healthy")
             machine.program = program
             task.run(on=machine)
