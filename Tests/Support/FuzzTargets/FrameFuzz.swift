@@ -25,8 +25,11 @@ enum FrameFuzz {
     do throws(CommitLogError) {
       log = try FuzzLog(disk, acknowledgesOnWrite: mode & 4 != 0)
     } catch {
-      let left = disk.contents[LogFolderBytes.storePath(0)]
-      try require(left == store, "rejected with \"\(error)\", but the store has changed")
+      // A damaged header is rebuilt before the frames are read.
+      let rebuilt: Int = mode & 3 == 0 ? 64 : 0
+      let left = disk.contents[LogFolderBytes.storePath(0)]?.dropFirst(rebuilt)
+      try require(
+        left == store.dropFirst(rebuilt), "rejected with \"\(error)\", but the store has changed")
       return
     }
     let offsets = log.engine.offsets
