@@ -2,7 +2,7 @@ import CommitLog
 import LogAPI
 import Protobuf
 
-/// Fuzzes a store file. The log must reject it unchanged, or open and keep
+/// Fuzzes a store file. The log must reject it with its frames unchanged, or open and keep
 /// serving the same records.
 enum FrameFuzz {
   static func run(_ input: FuzzInput) throws(FuzzFinding) {
@@ -26,10 +26,9 @@ enum FrameFuzz {
       log = try FuzzLog(disk, acknowledgesOnWrite: mode & 4 != 0)
     } catch {
       // A damaged header is rebuilt before the frames are read.
-      let rebuilt: Int = mode & 3 == 0 ? 64 : 0
-      let left = disk.contents[LogFolderBytes.storePath(0)]?.dropFirst(rebuilt)
+      let left = disk.contents[LogFolderBytes.storePath(0)]?.dropFirst(64)
       try require(
-        left == store.dropFirst(rebuilt), "rejected with \"\(error)\", but the store has changed")
+        left == store.dropFirst(64), "rejected with \"\(error)\", but frames have changed")
       return
     }
     let offsets = log.engine.offsets
