@@ -117,6 +117,10 @@ done
 for name in users kafka_passwords http_workers kafka_assignments queue_writes queue_faults; do
   run "$name" DISTLOG_BRIEF=1 "$python" Tests/Process/*/"$name.py"
 done
+# Indexes, guards, erasure, and the JSON of HTTP.
+for script in logs/{histories,guards,index_faults,erasure} bucket/{evicted_histories,erased_objects} clients/event_failovers http/events; do
+  run "${script#*/}" DISTLOG_BRIEF=1 "$python" "Tests/Process/$script.py"
+done
 run packing DISTLOG_BRIEF=1 "$python" Tests/Process/storage/packing.py \
   space_is_given_back_while_readers_and_backups_go_on damaged_and_missing_packs_are_fetched_again
 if [ "$kind" = thread ]; then
