@@ -102,10 +102,11 @@ package final class IndexWorker<D: Disk> {
   // MARK: Choosing a log
 
   private func enqueue(_ changed: [UInt64]?, in logs: LogTable, asOf entry: UInt64) {
-    var ids: Set<UInt64> = Set(changed ?? logs.all.map(\.id) + indexes.all.keys)
-    if !ids.isEmpty {
+    var ids: Set<UInt64> = []
+    if changed?.isEmpty != true {
       let open: [UInt64: TermIndex<D>] = indexes.all
-      ids = ids.filter { open[$0] != nil || logs[id: $0]?.isIndexed == true }
+      let all: [UInt64] = changed ?? logs.all.map(\.id) + open.keys
+      ids = Set(all.filter { logs.isIndexed($0) || open[$0] != nil })
     }
     if entry >= lastEntryAtStart, let stored = undecided, !stored.isEmpty {
       ids.formUnion(stored)

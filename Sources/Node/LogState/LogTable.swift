@@ -17,12 +17,14 @@ package struct LogTable: Sendable, Equatable {
     var recordsEver: UInt64 = 0
     /// The number of logs that do not start at offset 0.
     var trimmed: UInt64 = 0
+    var indexed: UInt64 = 0
 
     /// - Parameter sign: 1 to add the log, or `.max` to take it away.
     @inline(__always) mutating func add(_ log: borrowing NamedLog, times sign: UInt64) {
       if !log.isNotes { records &+= sign &* log.records }
       recordsEver &+= sign &* log.offsets.upperBound
       if log.offsets.lowerBound > 0 { trimmed &+= sign }
+      if log.isIndexed { indexed &+= sign }
     }
   }
 
@@ -104,6 +106,12 @@ package struct LogTable: Sendable, Equatable {
       count = $0.pointee.parts.endOffset - $0.pointee.start.offset - $0.pointee.parts.removed.count
     }
     return count > 0
+  }
+
+  /// Faster than a copy of the log.
+  package func isIndexed(_ id: UInt64) -> Bool {
+    totals.indexed > 0
+      && (isBusy(id) ? busy?.isIndexed : logs.find(id) { $0.pointee.isIndexed }) == true
   }
 
   package func expiresWhenIdle(_ id: UInt64) -> Bool {
@@ -288,7 +296,6 @@ package struct LogTable: Sendable, Equatable {
     var others: Totals = totals
     func counting(_ log: inout NamedLog) {
       others.add(log, times: .max)
-      defer { others.add(log, times: 1) }
       if log.awaitsCompaction { awaiting -= 1 }
       defer { if log.awaitsCompaction { awaiting += 1 } }
       unfinished -= log.jobs
@@ -297,6 +304,8 @@ package struct LogTable: Sendable, Equatable {
       defer { producers += log.producerCount }
       (sum, count) = (sum - log.bytes, count - (log.isLimited ? 1 : 0))
       body(&log)
+      // In a `defer`, this would copy the log.
+      others.add(log, times: 1)
       (sum, count) = (sum + log.bytes, count + (log.isLimited ? 1 : 0))
     }
     if isBusy(id), var log = busy.take() {

@@ -60,6 +60,7 @@ package struct NamedLog: Keyed, Equatable {
   package private(set) var compacts: Bool = false
   package private(set) var isQueue: Bool = false
   package private(set) var holdsJSON: Bool = false
+  package private(set) var isIndexed: Bool = false
   /// Whether it is a queue, or has the notes of one.
   package private(set) var belongsToQueue: Bool = false
   /// Whether compaction is on, and there are records that no pass has seen, tombstones, or spared dead letters.
@@ -107,7 +108,6 @@ package struct NamedLog: Keyed, Equatable {
   package var firstOpenIndex: UInt64? { openIndex == 0 ? nil : openIndex }
   package var isNotes: Bool { belongsToQueue && !isQueue }
   package var isClosed: Bool { facts.settings.isClosed }
-  package var isIndexed: Bool { facts.settings.isIndexed }
   /// As in `settings`, which are slow to copy.
   package var idleMs: Int64 { facts.settings.idleMs }
   /// The timestamp from which the highest one of the next part counts.
@@ -187,6 +187,7 @@ package struct NamedLog: Keyed, Equatable {
     (compacts, partitions) = (facts.settings.compacts, facts.settings.partitions)
     isQueue = facts.settings.queue != nil
     holdsJSON = facts.settings.holdsJSON
+    isIndexed = facts.settings.isIndexed
     belongsToQueue = isQueue || facts.settings.isNotes
     awaitsCompaction =
       compacts

@@ -5,7 +5,8 @@ import Raft
 import Testing
 
 @Suite struct LogTotalsTests {
-  @Test func `the totals of all logs follow appends, removals, truncations and deletions`() {
+  @Test
+  func `the totals of all logs follow appends, removals, truncations, settings and deletions`() {
     var (random, logs) = (SeededRandom(seed: 1), LogTable())
     for index: UInt64 in 1...1_000 {
       let name = "log-\(random.next() % 4)"
@@ -20,6 +21,9 @@ import Testing
       case (1, let offset?): change.start = NamedLogStart(roughly: offset + 1)
       case (2...3, let offset?):
         change.removed = DeletionVector([.init(offset..<offset + 1, bytes: 1)]).encoded
+      case (4, _):
+        change.settings = log.settings
+        change.settings?.index = log.isIndexed ? -1 : 1
       default:
         var part = PartHeader()
         (part.log, part.baseOffset) = (log.id, log.offsets.upperBound)
@@ -31,6 +35,7 @@ import Testing
       #expect(logs.recordsEver == logs.all.reduce(0) { $0 + $1.offsets.upperBound })
       #expect(logs.trimmed(fromEntry: 0).count == logs.all.count { $0.offsets.lowerBound > 0 })
       #expect(logs.hasRecords(log.id) == (logs[name]?.records ?? 0 > 0))
+      #expect(logs.all.allSatisfy { logs.isIndexed($0.id) == $0.settings.isIndexed })
     }
   }
 }
