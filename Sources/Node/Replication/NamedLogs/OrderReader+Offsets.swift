@@ -86,6 +86,8 @@ extension OrderReader {
       position.record = run.end - UInt32(taken.count)
       position.part = run.position
     }
+    // A pack that is newer than `logs` lacks the records that were deleted since.
+    if later < count, low < reader.firstWholeEntry { throw .incomplete(entries: low...low) }
   }
 
   /// Moves a position before the oldest records of the logs to the last `count` of some of their records.

@@ -101,6 +101,27 @@ import Testing
     return found
   }
 
+  @Test func `a search for the last records does not pass those that a newer pack lacks`() throws {
+    let (group, _, _) = try filled()
+    change(group, "s", .create(LogSettings(), ifNotExists: false))
+    group.write(1, StreamWrite(), [1, 2, 3])
+    let (old, reader) = (group[1].applied, OrderReader(group[1].engine, reach: .disk))
+    let logs = OrderReader<SimulatedDisk>.Logs(
+      old.logs, index: old.position.index, default: group[1].engine.offsets)
+    let (id, first) = (try #require(old.logs["s"]).id, OrderPosition(index: logs.index))
+    var position = first
+    try reader.seek(&position, toLast: 2, of: [id], logs)
+    #expect(position.index == first.index && position.record == 1)
+    change(group, "s", .truncate(before: 3))
+    for _ in 0..<12 { group.propose(1, Array(repeating: 0, count: 1_000), to: "busy") }
+    change(group, "busy", .truncate(before: 3 * UInt64(Self.rounds) + 11))
+    try pack(group, 1)
+    position = first
+    #expect(throws: CommitLogError.incomplete(entries: first.index...first.index)) {
+      try reader.seek(&position, toLast: 2, of: [id], logs)
+    }
+  }
+
   @Test func `packing frees the space of dead records and keeps the live ones`() throws {
     let (group, _, _) = try filled()
     let before = group[1].engine.sizeBytes
