@@ -39,8 +39,14 @@ struct PackFetcher {
       (failuresInARow, referrals) = (0, nil)
       return []
     }
-    // After a failure, the next request waits for the next run.
-    guard result.failure == nil || !isStoring, !isFetching, fetched == nil else { return [] }
+    // After a failure, the next request waits for the next run. But a step that finds this server incomplete, such as a
+    // sweep, fails until the requests have ended.
+    let mayGoOn: Bool =
+      switch result.failure {
+      case nil, .incomplete: true
+      default: !isStoring
+      }
+    guard mayGoOn, !isFetching, fetched == nil else { return [] }
     // The leader may be unknown to this server's log, which is old. Followers are asked first: they have more time.
     var others = members.filter { $0 != id && $0 != leader }
     if let leader, leader != id { others.append(leader) }
