@@ -186,7 +186,7 @@ def such_an_erasure_does_not_succeed_when_its_check_times_out(cluster):
         concurrent.futures.wait([answer], timeout=3.3)
         for node in others:
             node.signal(signal.SIGCONT)
-        true(answer.result().status != 200, answer.result().body)
+        true(answer.result().status in (400, 409, 503, 504), answer.result().body)
 
 
 @check
