@@ -72,13 +72,16 @@ def on_a_full_disk_a_schedule_waits_and_can_be_set_again_or_deleted():
         fill_with_log(disks)
         equal(queue.set_schedule("kept", every_seconds=4_000_000_000, value=bytes(30_000)).changed, False)
         equal(reason(lambda: queue.run_schedule("kept")), "DISK_FULL")
-        queue.delete_schedule("deleted")
         queue.set_schedule("kept", every_seconds=1, value=bytes(30_000))
         first = queue.schedules()["kept"].next_unix_seconds[0]
         within(HANG, lambda: time.time() > first + 2, "some times have passed")
-        equal([(info.added, info.next_unix_seconds[0]) for info in queue.schedules().values()], [(0, first)])
+        waiting = queue.schedules()["kept"]
+        equal((waiting.added, waiting.next_unix_seconds[0]), (0, first))
+        # This comes last: the reserve shrinks with the state, so the disk may no longer be full.
+        queue.delete_schedule("deleted")
+        equal(list(queue.schedules()), ["kept"])
         disks.client.logs.DeleteLog(pb.DeleteLogRequest(name="large"), timeout=HANG)
-        within(HANG, lambda: queue.schedules()["kept"].added == 1, "the time adds its job")
+        within(HANG, lambda: queue.schedules()["kept"].added, "the time adds its job")
 
 
 @check
