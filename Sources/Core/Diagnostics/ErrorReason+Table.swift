@@ -115,7 +115,8 @@ extension ErrorReason {
       "The marks of the erased records would not fit `limits.deletionVectorBytes`.",
       hint: "raise that setting on all servers, or truncate logs with many removed records")
     case .guardStale: Row("GUARD_STALE", .failedPrecondition, isRefusal: true, http: 412,
-      "The guard cannot be checked. The `cause` is restored, recreated, removed or erased.", hint: "read the history again, and use its guard")
+      "The guard cannot be checked. The `cause` is restored, recreated, removed or erased.",
+      hint: "read the history from its start, and use its guard")
     case .notIndexed: Row("NOT_INDEXED", .failedPrecondition, isRefusal: true, http: 400,
       "The write has a guard, but the `log` has no index.", "Turn it on with `distlog-client log set LOG --index on`.")
     case .sequenceGap: Row("SEQUENCE_GAP", .failedPrecondition, isRefusal: true,
