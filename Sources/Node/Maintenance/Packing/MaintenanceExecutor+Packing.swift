@@ -11,7 +11,8 @@ extension MaintenanceExecutor {
   /// - Parameter rest: called often during work that can wait. It may sleep.
   package func pack(_ run: PackingRun, rest: @escaping () -> Void = {}) -> PackingResult {
     defer { meter.refillReserve() }
-    var result = PackingResult(hasMadeChange: run.change == nil ? nil : false)
+    var result = PackingResult(
+      hasDroppedFetched: run.fetched != nil, hasMadeChange: run.change == nil ? nil : false)
     do throws(CommitLogError) {
       // A pack is not read until the entries that have deleted what it lacks count as committed. This makes them count at
       // once after a restart; if the disk is too full for it, they count when a leader has said so.
@@ -22,6 +23,7 @@ extension MaintenanceExecutor {
       do throws(CommitLogError) {
         if let change = run.change { try make(change, run, &result) }
         if let fetched = run.fetched, try !store(fetched, run) { throw .invalidPieces }
+        result.hasDroppedFetched = false
         try storeSoundRecords(run)
         if run.isStalled, !run.liveness.isAhead { result.gapContent = try closeDeadGaps(run) }
       } catch {

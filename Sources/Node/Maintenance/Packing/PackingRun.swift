@@ -36,6 +36,8 @@ package struct PackingResult: Sendable {
   package internal(set) var goesOn = false
   /// The entries whose live records another server has to send next.
   package internal(set) var wanted: ClosedRange<UInt64>?
+  /// Whether the run has failed before it had stored what another server had sent.
+  var hasDroppedFetched: Bool = false
   /// Set if no server has sent what is missing.
   var gapContent: GapContent?
   /// The planner's last answer, and the applied entry as of which it holds. Nil if it was not asked.

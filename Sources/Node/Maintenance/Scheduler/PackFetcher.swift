@@ -6,8 +6,6 @@ struct PackFetcher {
   private let id: NodeID
   private(set) var isFetching = false
   private var fetched: Pieces?
-  /// Whether the current run has got an answer to store.
-  private var isStoring = false
   /// Number of requests that have failed; selects the server to ask.
   private var failures = 0
   /// Number of those since the last that has succeeded.
@@ -23,10 +21,7 @@ struct PackFetcher {
   func hasAskedAllInVain(members: Int) -> Bool { failuresInARow >= max(1, members - 1) }
 
   /// The answer that the run which begins now has to store.
-  mutating func takeForRun() -> Pieces? {
-    isStoring = fetched != nil
-    return fetched.take()
-  }
+  mutating func takeForRun() -> Pieces? { fetched.take() }
 
   /// The request that follows a run, if any.
   mutating func request(after result: PackingResult, members: [NodeID], leader: NodeID?)
@@ -39,14 +34,9 @@ struct PackFetcher {
       (failuresInARow, referrals) = (0, nil)
       return []
     }
-    // After a failure, the next request waits for the next run. But a step that finds this server incomplete, such as a
-    // sweep, fails until the requests have ended.
-    let mayGoOn: Bool =
-      switch result.failure {
-      case nil, .incomplete: true
-      default: !isStoring
-      }
-    guard mayGoOn, !isFetching, fetched == nil else { return [] }
+    // If the answer was not stored, the next request waits for the next run. Other failures must not delay it: a sweep, for
+    // example, fails until the requests have ended.
+    guard !result.hasDroppedFetched, !isFetching, fetched == nil else { return [] }
     // The leader may be unknown to this server's log, which is old. Followers are asked first: they have more time.
     var others = members.filter { $0 != id && $0 != leader }
     if let leader, leader != id { others.append(leader) }
