@@ -31,7 +31,9 @@ extension Simulation {
       note(
         "n\(node + 1) gets \(call.step) of \(call.id), client \(call.client), \(call.connection.stamp)"
       )
-      if hasFiniteDisks, !hasLostSpace, let found = server.latest.transactions[call.id] {
+      if hasFiniteDisks, !hasLostSpace, server.spaceShortage == nil,
+        let found = server.latest.transactions[call.id]
+      {
         call.hasAllowance = found.isOpen && found.head.stamp == call.producer
       }
       switch request {

@@ -43,7 +43,8 @@ final class TransactionCall: AppendCaller {
   var arrival: UInt64 = 0
   /// Whether the client has closed the connection. The request may still arrive.
   var isAbandoned: Bool = false
-  /// Whether it has found its transaction open, and no fault has taken the space that is kept for ending it.
+  /// Whether it has found its transaction open, no fault has taken the space that is kept for ending it, and the servers that
+  /// have space are a majority.
   var hasAllowance: Bool = false
   var answer: Answer?
 
