@@ -35,6 +35,8 @@ package struct WaitingJob: Equatable, Sendable {
   package var id: JobID
   package var place: RecordPlace
   package var kind: Kind
+  /// Whether its stamp was false, so that `due` cannot be derived from its record.
+  package var isMoved: Bool = false
 
   package init(_ place: RecordPlace, id: JobID, due: UInt64, kind: Kind) {
     (self.place, self.id, self.due, self.kind) = (place, id, due, kind)

@@ -1,6 +1,6 @@
 /// Jobs with a due time. The one that has been due longest comes next, apart from the order of `JobBacklog`.
 struct TimedJobs: Sendable {
-  /// A job may have had several retries, but only one delay. That is not known exactly if its stamp was false.
+  /// A job may have had several retries, but only one delay.
   private struct Key: Hashable {
     let offset: UInt64
     let due: UInt64
@@ -18,6 +18,8 @@ struct TimedJobs: Sendable {
   /// The due times of the jobs that are still here, but no longer count.
   private var withdrawn: [Key: UInt64] = [:]
   private var withdrawnSinceSweep: Int = 0
+  /// The due times of the jobs that are moved, by offset. A caller of `withdraw` has only their records.
+  private var moved: [UInt64: UInt64] = [:]
 
   /// When `first` or `sortBacklog` must be called again; `.max` if not after `time`.
   func nextDue(after time: UInt64) -> UInt64 {
@@ -27,10 +29,14 @@ struct TimedJobs: Sendable {
   }
 
   /// An equal job that was withdrawn counts again in its place.
-  mutating func add(_ job: WaitingJob) { if !forget(job) { heap.add(job) } }
+  mutating func add(_ job: WaitingJob) {
+    guard !forget(job) else { return }
+    if job.isMoved { moved[job.place.offset] = job.due }
+    heap.add(job)
+  }
 
   mutating func withdraw(_ job: WaitingJob) {
-    withdrawn[Key(job)] = job.due
+    withdrawn[Key(job)] = moved[job.place.offset] ?? job.due
     withdrawnSinceSweep += 1
   }
 
@@ -95,6 +101,7 @@ struct TimedJobs: Sendable {
 
   /// Returns whether the job was withdrawn.
   private mutating func forget(_ job: WaitingJob) -> Bool {
+    if job.isMoved { moved[job.place.offset] = nil }
     guard !withdrawn.isEmpty, withdrawn.removeValue(forKey: Key(job)) != nil else { return false }
     if withdrawn.isEmpty { withdrawn = [:] }
     return true

@@ -195,6 +195,8 @@ final class QueueIndex {
 
   /// Adds a job without an id by its due time. It is a plain one only if that was skipped, or a forced recovery has lost its note.
   private func addOutOfOrder(_ job: WaitingJob) {
-    schedule.add(WaitingJob(job.place, id: .missing, due: job.due, kind: .delayed))
+    var timed: WaitingJob = job
+    timed.kind = .delayed
+    schedule.add(timed)
   }
 }

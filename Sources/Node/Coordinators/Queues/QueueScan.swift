@@ -174,7 +174,8 @@ package final class QueueScan: CoordinatorRead, @unchecked Sendable {
     let written: UInt64 = min(headers.written, logTime, source.clock.latest)
     let start: UInt64 =
       headers.hasDelay ? start(stamp: headers.written, logTime: logTime) : written
-    let job: WaitingJob = source.settings.job(headers, at: place, start: start)
+    var job: WaitingJob = source.settings.job(headers, at: place, start: start)
+    job.isMoved = headers.hasDelay && start != headers.written
     if isPlain { plain.append(job) } else { others.append((job, written)) }
   }
 

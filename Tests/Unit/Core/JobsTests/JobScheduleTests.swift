@@ -121,6 +121,19 @@ import Testing
     #expect(drain(&schedule, at: 9).map(\.place.offset) == [0, 1, 2, 3])
   }
 
+  @Test func `a moved job is withdrawn at its own due time, and not at that of its record`() {
+    let (due, stored, later) = (UInt64(10), UInt64(1_000), UInt64(2_000))
+    let place = RecordPlace(offset: 0, bytes: 1)
+    var moved = WaitingJob(place, id: .missing, due: due, kind: .delayed)
+    moved.isMoved = true
+    var schedule = JobSchedule()
+    schedule.add(moved)
+    schedule.add(
+      WaitingJob(RecordPlace(offset: 1, bytes: 1), id: .missing, due: later, kind: .delayed))
+    schedule.withdraw(WaitingJob(place, id: .missing, due: stored, kind: .delayed))
+    #expect([due - 1, due, stored, later].map(schedule.delayedCount) == [1, 1, 1, 0])
+  }
+
   @Test func `a withdrawn job does not come back from being set aside`() {
     var schedule = JobSchedule()
     let jobs = (0..<3 as Range<UInt64>).map {
