@@ -34,12 +34,16 @@ package protocol Disk: Sendable {
   func keepFolderOpen(_ folder: String) throws(CommitLogError)
   /// Syncs `folder`. This makes created, renamed and removed names in it durable.
   func syncFolder(_ folder: String) throws(CommitLogError)
+  /// Throws if any thread's sync of this folder has failed since `keepFolderOpen`. All later syncs of it fail then, too.
+  func checkFolder(_ folder: String) throws(CommitLogError)
   /// Locks the lock file at `path` of the data folder `folder`; throws `locked` if another process holds the lock.
   func lock(_ path: String, folder: String) throws(CommitLogError) -> Lock
 }
 
 extension Disk {
   package func reasonAgainstRestoring(_ folder: String) -> String? { nil }
+
+  package func checkFolder(_ folder: String) throws(CommitLogError) {}
 
   package func create(_ path: String) throws(CommitLogError) -> File {
     try create(path, named: path)

@@ -145,19 +145,20 @@ package struct LinuxDisk: Disk {
 
   package func keepFolderOpen(_ folder: String) throws(CommitLogError) {
     let file = try openFile(folder, O_RDONLY | O_DIRECTORY)
-    keptFolders.files.withLock { $0[folder] = file }
+    keptFolders.files.withLock { $0[folder] = KeptFolder(file) }
   }
 
   package func syncFolder(_ folder: String) throws(CommitLogError) {
-    let file: LinuxFile
-    if let kept = keptFolders.files.withLock({ $0[folder] }) {
-      file = kept
-    } else {
-      file = try openFile(folder, O_RDONLY | O_DIRECTORY)
-    }
-    guard retrying({ fsync(file.descriptor) }) == 0 else {
-      throw .io(file: folder, call: "fsync", code: errno)
-    }
+    let kept: KeptFolder =
+      if let kept = keptFolders.files.withLock({ $0[folder] }) { kept } else {
+        KeptFolder(try openFile(folder, O_RDONLY | O_DIRECTORY))
+      }
+    kept.sync()
+    try kept.check(named: folder)
+  }
+
+  package func checkFolder(_ folder: String) throws(CommitLogError) {
+    try keptFolders.files.withLock { $0[folder] }?.check(named: folder)
   }
 
   package func lock(_ path: String, folder: String) throws(CommitLogError) -> LinuxFile {
@@ -189,7 +190,29 @@ package struct LinuxDisk: Disk {
 
 /// Folders kept open by `keepFolderOpen`.
 private final class KeptFolders: Sendable {
-  let files = Mutex<[String: LinuxFile]>([:])
+  let files = Mutex<[String: KeptFolder]>([:])
+}
+
+/// An open folder that remembers a failed sync (rule 33). Linux reports the failure only once, to any one of the threads that
+/// change names in the folder, although the names of the others may be lost, too.
+private final class KeptFolder: Sendable {
+  private let file: Mutex<LinuxFile>
+  private let failure: Atomic<Int32> = Atomic(0)
+
+  init(_ file: LinuxFile) { self.file = Mutex(file) }
+
+  func sync() {
+    file.withLock { file in
+      guard failure.load(ordering: .acquiring) == 0, retrying({ fsync(file.descriptor) }) != 0
+      else { return }
+      failure.store(errno, ordering: .releasing)
+    }
+  }
+
+  func check(named name: String) throws(CommitLogError) {
+    let code: Int32 = failure.load(ordering: .acquiring)
+    guard code == 0 else { throw .io(file: name, call: "fsync", code: code) }
+  }
 }
 
 /// An open file on the real disk. Closed on deinit.

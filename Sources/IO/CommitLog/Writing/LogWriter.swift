@@ -70,6 +70,7 @@ struct LogWriter<D: Disk>: Sendable {
     try checkWritable()
     do throws(CommitLogError) {
       try orPoison { (writer) throws(CommitLogError) in
+        try writer.disk.checkFolder(writer.folder)
         try writer.meta.writeSynced(writer.currentMeta)
       }
     } catch {

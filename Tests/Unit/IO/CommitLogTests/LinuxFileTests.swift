@@ -1,7 +1,18 @@
 import CommitLog
+import Glibc
 import Testing
 
 @Suite struct LinuxFileTests {
+  @Test func `a kept folder remembers a failed sync`() throws {
+    // Its file system has no fsync.
+    let (disk, folder) = (LinuxDisk(), "/proc/self")
+    let failure = CommitLogError.io(file: folder, call: "fsync", code: EINVAL)
+    try disk.keepFolderOpen(folder)
+    try disk.checkFolder(folder)
+    #expect(throws: failure) { try disk.syncFolder(folder) }
+    #expect(throws: failure) { try disk.checkFolder(folder) }
+  }
+
   @Test func `a write may have empty pieces, and more than one system call takes`() throws {
     let (folder, disk) = (TemporaryFolder(), LinuxDisk())
     try disk.makeFolder(folder.path)
