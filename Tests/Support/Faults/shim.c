@@ -55,9 +55,16 @@ static uint64_t now(void) {
   return (uint64_t)time.tv_sec * 1000000000u + (uint64_t)time.tv_nsec;
 }
 
+// Whether the path has that text, in which a `$` stands for the end.
+static bool has(const char *path, const char *text) {
+  char ended[4097];
+  snprintf(ended, sizeof ended, "%s$", path);
+  return strstr(ended, text) != NULL;
+}
+
 int fault(enum kind kind, const char *call, const char *path) {
   if (!(__atomic_load_n(&control->kinds, __ATOMIC_ACQUIRE) & kind)) return 0;
-  if (control->only[0] != 0 && strstr(path, control->only) == NULL) return 0;
+  if (control->only[0] != 0 && !has(path, control->only)) return 0;
   uint64_t number = __atomic_add_fetch(&control->count, 1, __ATOMIC_ACQ_REL);
   uint64_t first = control->first;
   uint64_t lasting = control->lasting;

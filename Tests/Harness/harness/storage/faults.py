@@ -71,8 +71,8 @@ class Faults:
         return self._text(112, 624)
 
     def arm(self, kinds, first, error=errno.EIO, lasting=False, torn=False, only=""):
-        """Makes call number `first` of these kinds fail, counted from now, on paths that contain `only`. If `lasting` is
-        True, all later calls fail, too; if it is a number n, every n-th later call."""
+        """Makes call number `first` of these kinds fail, counted from now, on paths that contain `only`, in which `$`
+        stands for the end. If `lasting` is True, all later calls fail, too; if it is a number n, every n-th later call."""
         self["kinds"] = 0
         self._memory[624:688] = only.encode().ljust(64, b"\0")
         for name, value in (("first", first), ("lasting", lasting), ("error", error), ("torn", torn), ("count", 0),
