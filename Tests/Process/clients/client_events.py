@@ -1,6 +1,6 @@
 """Histories, guards, tags and ids on the command line. Usage: client_events.py [CHECK ...]"""
 
-# test:
+# ci:
 
 import json
 import signal

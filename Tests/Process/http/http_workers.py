@@ -3,7 +3,7 @@
     http_workers.py [CHECK ...]
 """
 
-# test:
+# ci:
 
 import contextlib
 import sys

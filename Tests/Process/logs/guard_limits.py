@@ -3,7 +3,7 @@
     guard_limits.py [CHECK ...]
 """
 
-# test:
+# ci:
 
 import contextlib
 import queue

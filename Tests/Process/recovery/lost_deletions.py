@@ -3,7 +3,7 @@
     lost_deletions.py [CHECK ...]
 """
 
-# test:
+# ci:
 
 import re
 import shutil

@@ -2,7 +2,7 @@
 
 change_log.py [CHECK ...]
 """
-# test:
+# ci:
 
 import base64
 import contextlib
