@@ -35,7 +35,7 @@ package struct WaitingJob: Equatable, Sendable {
   package var id: JobID
   package var place: RecordPlace
   package var kind: Kind
-  /// Whether its stamp was false, so that `due` cannot be derived from its record.
+  /// Whether its stamp was false or the clocks disagreed, so that `due` cannot be derived from its record.
   package var isMoved: Bool = false
 
   package init(_ place: RecordPlace, id: JobID, due: UInt64, kind: Kind) {

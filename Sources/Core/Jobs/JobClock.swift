@@ -27,4 +27,9 @@ package struct JobClock: Equatable, Sendable {
     if stamp <= lastPossible { return (stamp, false) }
     return logTime <= lastPossible && stamp != Self.unbounded ? (logTime, false) : (latest, true)
   }
+
+  /// Whether a delay's `start` may be far from the one that a command finds, which takes either of the record's times.
+  package static func isMoved(_ start: UInt64, stamp: UInt64, logTime: UInt64) -> Bool {
+    start != stamp || start > logTime + tolerance
+  }
 }

@@ -175,7 +175,8 @@ package final class QueueScan: CoordinatorRead, @unchecked Sendable {
     let start: UInt64 =
       headers.hasDelay ? start(stamp: headers.written, logTime: logTime) : written
     var job: WaitingJob = source.settings.job(headers, at: place, start: start)
-    job.isMoved = headers.hasDelay && start != headers.written
+    job.isMoved =
+      headers.hasDelay && JobClock.isMoved(start, stamp: headers.written, logTime: logTime)
     if isPlain { plain.append(job) } else { others.append((job, written)) }
   }
 
