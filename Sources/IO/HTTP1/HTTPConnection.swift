@@ -189,20 +189,9 @@ final class HTTPConnection: ChannelInboundHandler {
 
   private func receive(_ next: Input) {
     guard case .part(let part) = next else { return refuseMalformedRequest() }
-    if case .body(let bytes) = part { missingBytes = max(0, missingBytes - bytes.readableBytes) }
+    if case .body(let bytes) = part { return receive(body: bytes) }
     switch (part, phase) {
     case (.head(let head), .waiting): begin(head)
-    case (.body(let part), .receiving(let head, var request, let memory)):
-      // Releases the reference to the body in `phase`. Otherwise each part would copy the whole body.
-      phase = .waiting
-      request.body.writeImmutableBuffer(part)
-      phase = .receiving(head, request, memory: memory)
-      deadline = min(.now() + HTTPLimits.nextPart, requestEnd)
-      if request.body.readableBytes > HTTPLimits.bodyBytes {
-        refuse(413, "the request's body exceeds \(HTTPLimits.bodyBytes) bytes")
-      } else if !memory.hold(headBytes + request.body.readableBytes) {
-        refuse(503, "the server has no memory left for this request: try again later")
-      }
     case (.end, .receiving(let head, let request, let memory)):
       if head.method == .CONNECT || request.firstValue("upgrade") != nil {
         isLastRequest = true
@@ -215,6 +204,22 @@ final class HTTPConnection: ChannelInboundHandler {
       deadline = .distantFuture
       loop.handlers.serve(exchange)
     default: break
+    }
+  }
+
+  private func receive(body part: ByteBuffer) {
+    missingBytes = max(0, missingBytes - part.readableBytes)
+    // Moves the request out of `phase`. With a second reference, as a switch keeps one, each part would copy the whole body.
+    guard case .receiving = phase,
+      case .receiving(let head, var request, let memory) = Swift.exchange(&phase, with: .waiting)
+    else { return }
+    request.body.writeImmutableBuffer(part)
+    phase = .receiving(head, request, memory: memory)
+    deadline = min(.now() + HTTPLimits.nextPart, requestEnd)
+    if request.body.readableBytes > HTTPLimits.bodyBytes {
+      refuse(413, "the request's body exceeds \(HTTPLimits.bodyBytes) bytes")
+    } else if !memory.hold(headBytes + request.body.readableBytes) {
+      refuse(503, "the server has no memory left for this request: try again later")
     }
   }
 
