@@ -10,6 +10,7 @@ import sys
 from harness import checks, maintenance
 from harness.checks import equal, within
 from harness.clients.erasing import await_finish, await_pending, erase, event, expect_on, pending, secret, stored, write
+from harness.clients.logclient import Client
 from harness.storage import ext4
 from harness.storage.packfiles import status_of
 from harness.storage.smalldisks import MIB, small_disks
@@ -78,7 +79,12 @@ def a_server_without_space_for_the_entries_says_so():
     with small_disks("tmpfs", MIB, (16, 16, 16)) as disks:
         start_with_records(disks)
         client, leader, node = disks.client, disks.nodes[0], disks.nodes[-1]
+        disks.cluster.await_followers()
         restart_without_space(disks)
+        # The leader sends entries until it has the server's report of its space. That comes with the answer to a heartbeat,
+        # and so before the question of this linearizable read.
+        disks.cluster.await_followers()
+        Client(node).read("people")
         answer = erase(client, "people", keys=WORDS[:1], now=True)
         equal(list(answer.unconfirmed), [node.id])
         causes = {leader.id: "1 file is left, and a follower has yet to get its entries",
