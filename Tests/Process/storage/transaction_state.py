@@ -22,6 +22,7 @@ from harness.kafka.rawtransactions import Producer
 from harness.maintenance import await_idle
 from harness.storage import ext4
 from harness.storage.offlinetools import distlogd
+from harness.storage.packfiles import status_of
 from harness.workers.groupcalls import Group
 from harness.workers.grouplosses import losses, pack, restore, stopped_around
 
@@ -289,12 +290,17 @@ def the_end_of_a_transaction_can_be_repeated_on_a_full_disk(cluster):
     await_grace(client, "full-held", 3)
     with contextlib.suppress(OSError):
         pathlib.Path(f"/proc/{node.pid}/root{small}/filler").write_bytes(bytes(24 << 20))
-    # The segment has space allocated ahead, and commands may use some of the reserve.
-    for size in 100_000, 4000:
-        true(any(one.send(os.urandom(size)) for _ in range(1000)), "records are not refused")
-    for size in 4000, 400:
-        true(any(error(one.connection.commit("full", "full", n % 2, metadata=str(n % 2) * size)) for n in range(1000)),
-             "offsets are not refused")
+
+    # The segment has space allocated ahead, and commands may use some of the reserve. Records must take what cleaning frees
+    # after their first refusal: offsets replace each other, so cleaning could keep up with them for ever.
+    def is_full():
+        for size in 100_000, 4000:
+            true(any(one.send(os.urandom(size)) for _ in range(1000)), "records are not refused")
+        status = status_of(node)
+        return status.cleaning.startswith("waits") and status.cleaning_index >= status.applied_index and all(
+            any(error(one.connection.commit("full", "full", n % 2, metadata=str(n % 2) * size)) for n in range(100))
+            for size in (4000, 400))
+    within(60, is_full, "offsets are refused")
     true(any(one.but(epoch=9).add_group() != "PRODUCER_FENCED" for _ in range(1000)), "commands are not refused")
     equal(one.but(epoch=9).commit(), "PRODUCER_FENCED", "what a late end learns")
     equal([one.commit(), one.commit(), other.abort(), other.abort()], [None] * 4)
