@@ -22,7 +22,7 @@ from harness.kafka.rawtransactions import Producer
 from harness.maintenance import await_idle
 from harness.storage import ext4
 from harness.storage.offlinetools import distlogd
-from harness.storage.packfiles import status_of
+from harness.storage.packfiles import has_cleaned
 from harness.workers.groupcalls import Group
 from harness.workers.grouplosses import losses, pack, restore, stopped_around
 
@@ -296,8 +296,7 @@ def the_end_of_a_transaction_can_be_repeated_on_a_full_disk(cluster):
     def is_full():
         for size in 100_000, 4000:
             true(any(one.send(os.urandom(size)) for _ in range(1000)), "records are not refused")
-        status = status_of(node)
-        return status.cleaning.startswith("waits") and status.cleaning_index >= status.applied_index and all(
+        return has_cleaned(node) and all(
             any(error(one.connection.commit("full", "full", n % 2, metadata=str(n % 2) * size)) for n in range(100))
             for size in (4000, 400))
     within(60, is_full, "offsets are refused")

@@ -12,7 +12,7 @@ from harness import checks, clusters, servers
 from harness.clients import stubs
 from harness.clients.logclient import Client
 from harness.clients.stubs import log_pb2, log_pb2_grpc
-from harness.storage import ext4
+from harness.storage import ext4, packfiles
 
 MIB = 1 << 20
 LONG = checks.HANG  # seconds
@@ -87,10 +87,7 @@ class SmallDisks:
         checks.within(LONG, is_full, "writes are refused")
 
     def has_cleaned(self):
-        """Whether all servers have done what they can for their files."""
-        stubs_of_nodes = [log_pb2_grpc.ClusterStub(Client(node).channel) for node in self.nodes]
-        found = [stub.GetStatus(log_pb2.GetStatusRequest(), timeout=LONG) for stub in stubs_of_nodes]
-        return all(status.cleaning.startswith("waits") and status.cleaning_index >= status.applied_index for status in found)
+        return all(map(packfiles.has_cleaned, self.nodes))
 
     def alarms(self, kind):
         status = log_pb2_grpc.ClusterStub(self.client.channel).GetStatus(log_pb2.GetStatusRequest(), timeout=30)
