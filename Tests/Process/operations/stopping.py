@@ -342,7 +342,7 @@ def a_restart_after_a_kill_removes_only_the_torn_write(workspace):
         file.write(header)
     server.start()
     equal(fill(server, workspace, batches=1), end + 5, "end")
-    within(30, lambda: "torn" in server.log() or "cut" in server.log(), "the server logs the cut")
+    within(30, lambda: "torn write" in server.log(), "the server logs the cut")
     equal(server.terminate(), 0, "exit code")
 
 

@@ -98,7 +98,7 @@ class Trial:
         if frame is not None and not lost:
             # Only the last write of a killed server may count as torn, and the server must report it.
             is_last = self.original.killed and frame == self._frames()[-1]
-            true(is_last and "cut" in self._log(), "a flip in the records was not found")
+            true(is_last and "torn write" in self._log(), "a flip in the records was not found")
             return "cut"
         if self.file.suffix == ".index":
             equal(self.server.terminate(), 0, "exit code")
