@@ -307,6 +307,8 @@ package final class ReplicaRunner: @unchecked Sendable {
     scanThreads.stop()
     compactionThread?.stop()
     let failure = replica.diskFailure == nil ? writeFinalCheckpoint() : nil
+    // Closing saves this mark. Without it, damage in the latest entries would count as a torn write, and they would be cut.
+    replica.engine.noteCommitted(replica.applied.position.index)
     try replica.engine.close()
     if let failure { throw failure }
   }

@@ -195,6 +195,9 @@ def main():
                 # Each file is chosen equally often. Otherwise nearly all flips would be in records.
                 places = [(file, rng.choice(octets[file]))
                           for file in rng.choices(list(octets), k=options.places)]
+                # Chance rarely picks the last write, which has a rule of its own.
+                last = max(file for file in octets if file.suffix == ".store")
+                places.append((last, octets[last][-1]))
             trials(workspace, original, places, rng, figures)
     for name, count in sorted(figures.items()):
         print(f"{name}: {count}")
