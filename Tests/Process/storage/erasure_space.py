@@ -30,8 +30,12 @@ def start_with_records(disks):
 def full_disks_accept_an_erasure_and_sweep_with_their_reserve():
     with small_disks("tmpfs", MIB, (16, 16, 16)) as disks:
         start_with_records(disks)
-        for ballast in disks.ballast:
+        disks.cluster.await_followers()
+        # Under running servers, the disks would get full at different entries, and one server could stay behind.
+        for node, ballast in zip(disks.nodes, disks.ballast, strict=True):
+            equal(node.terminate(), 0, "exit code")
             ballast.fill()
+        disks.start()
         disks.fill("people")
         client = disks.client
         kept = stored(client, "people")[1:]
