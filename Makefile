@@ -124,16 +124,13 @@ fix: deps-test ## format the Swift sources, list their imports in Package.swift,
 	swift format --in-place --recursive $(SWIFT_SOURCES)
 	$(PYTHON) scripts/build/reference.py
 
-# The simulator only computes, so it runs beside the other steps, with a lower priority.
-# Its process group (set -m) is stopped if one of them fails. A second SIGTERM, which make forwards, must not interrupt that.
-ci: ## what must pass before a change is merged: check, test, each other script once, and test-sim
+# The second tier runs on optimized programs, which halves its CPU time. They are built with the simulator, whose modules they share.
+CI_BUILD = DISTLOG_BUILD_ONLY='distlog-sim|SimulationTests|distlogd|distlog-client|distlog-bench|scripted-worker' $(SIM_BUILDER) --build-tests
+ci: ## what must pass before a change is merged: check, test, each other script once with optimized programs, and test-sim
 	@scripts/deps.sh test
-	@log=$$(mktemp); set -m; \
-	nice $(MAKE) test-sim </dev/null >"$$log" 2>&1 & simulations=$$!; \
-	set +m; trap 'kill -- -$$simulations 2>/dev/null || true; rm -f "$$log"' EXIT; trap 'trap "" TERM; exit 143' TERM; \
-	$(MAKE) check test; \
-	$(RUN_TESTS) --build --tier ci; \
-	echo 'Waiting for the simulator.'; code=0; wait $$simulations || code=$$?; cat "$$log"; exit $$code
+	@scripts/test/beside.sh "$(CI_BUILD)" $(MAKE) check test
+	@DISTLOG_BIN_DIR="$(CURDIR)/$(SIM_BUILD)/release" \
+	  scripts/test/beside.sh 'scripts/test/simulations.sh $(SIM_BUILD)/release' $(RUN_TESTS) --tier ci
 
 release-check: ## the release list of CONTRIBUTING.md; resumes after the last step that passed, unless FRESH=1; needs root
 	@[ $$(id -u) = 0 ] || { echo 'release-check: some steps need root' >&2; exit 77; }
