@@ -126,9 +126,7 @@ def a_purge_works_when_another_program_has_left_a_quarter_of_the_mark():
         queue = Queue(disks.cluster)
         for _ in range(20):
             queue.add(*(disks.chance.randbytes(300) for _ in range(1_000)))
-        for node, ballast in zip(disks.nodes, disks.ballast, strict=True):
-            equal(node.terminate(), 0, "exit code")
-            ballast.fill(leaving=8 * MIB)
+        disks.stop_and_fill(leaving=8 * MIB)
         disks.start()
         true(not disks.accepts(queue.out), "records are refused")
         disks.cluster.client("queue", "purge", queue.name, "--yes")

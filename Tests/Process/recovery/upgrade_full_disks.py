@@ -11,7 +11,7 @@ import pathlib
 import sys
 
 from harness import checks, servers
-from harness.checks import equal, within
+from harness.checks import within
 from harness.storage import ext4
 from harness.storage.smalldisks import LONG, MIB, small_disks
 
@@ -19,9 +19,7 @@ check = checks.Checks()
 
 
 def restart_on_full_disks(disks, programs):
-    for node, ballast in zip(disks.nodes, disks.ballast, strict=True):
-        equal(node.terminate(), 0, "exit code")
-        ballast.fill()
+    disks.stop_and_fill()
     os.environ["DISTLOG_BIN_DIR"] = str(programs)
     disks.start()
 

@@ -37,9 +37,7 @@ def full_folders_with_packs_open_and_a_deletion_frees_them(old, new):
         within(LONG, lambda: all(list(node.data.glob("logs/*/*.pack")) for node in disks.nodes), "all have packed")
         values = disks.write("busy", 6)
         disks.expect_everywhere("quiet", [b"first"])
-        for node, ballast in zip(disks.nodes, disks.ballast, strict=True):
-            equal(node.terminate(), 0, "exit code")
-            ballast.fill()
+        disks.stop_and_fill()
         use(new)
         disks.start()
         disks.expect_everywhere("busy", values)
@@ -76,9 +74,7 @@ def an_upgrade_passes_with_too_little_room_for_a_reserve(old, new):
         use(old)
         disks.start()
         values = disks.write("", 1)
-        for node, ballast in zip(disks.nodes, disks.ballast, strict=True):
-            equal(node.terminate(), 0, "exit code")
-            ballast.fill(leaving=MIB // 2)
+        disks.stop_and_fill(leaving=MIB // 2)
         use(new)
         disks.cluster.start()
         for node in disks.nodes:

@@ -231,10 +231,7 @@ def a_deletion_frees_disks_whose_last_byte_another_program_has_taken(options):
         with_old_record(disks)
         disks.write("busy", 4.6)
         disks.expect_everywhere("quiet", [b"first"])
-        # A stop frees what the open segment has taken ahead, so that nothing is left but the reserve.
-        for node, ballast in zip(disks.nodes, disks.ballast, strict=True):
-            equal(node.terminate(), 0, "exit code")
-            ballast.fill()
+        disks.stop_and_fill()
         disks.start()
         disks.cluster.client("produce", "--log", "busy", "one", "--timeout", "2s", code=75, says="full")
         resumes_after(disks, "delete", "busy")
@@ -252,9 +249,7 @@ def compaction_frees_disks_that_have_only_their_reserve_left(options):
             record = log_pb2.Record(key=b"%d" % (number // 30), value=value)
             disks.client.log.Produce(log_pb2.ProduceRequest(log="busy", record=record), timeout=30)
         disks.expect_everywhere("quiet", [b"first"])
-        for node, ballast in zip(disks.nodes, disks.ballast, strict=True):
-            equal(node.terminate(), 0, "exit code")
-            ballast.fill()
+        disks.stop_and_fill()
         disks.start()
         true(not disks.accepts(""), "records are refused")
         resumes_after(disks, "set", "busy", "--compact", "on", "--compact-after", "0s")

@@ -32,9 +32,7 @@ def full_disks_accept_an_erasure_and_sweep_with_their_reserve():
         start_with_records(disks)
         disks.cluster.await_followers()
         # Under running servers, the disks would get full at different entries, and one server could stay behind.
-        for node, ballast in zip(disks.nodes, disks.ballast, strict=True):
-            equal(node.terminate(), 0, "exit code")
-            ballast.fill()
+        disks.stop_and_fill()
         disks.start()
         disks.fill("people")
         client = disks.client

@@ -58,6 +58,12 @@ class SmallDisks:
         self.cluster.start()
         self.lead(self.nodes[0])
 
+    def stop_and_fill(self, leaving=0):
+        """A stop frees what the open segment has taken ahead, so that a server has only its reserve and `leaving` bytes."""
+        for node, ballast in zip(self.nodes, self.ballast, strict=True):
+            checks.equal(node.terminate(), 0, "exit code")
+            ballast.fill(leaving)
+
     def lead(self, node):
         self.cluster.lead(node)
         self.client = Client(node)
