@@ -63,6 +63,8 @@ class Original:
                 octets = range(at + datafolder.FRAME_HEADER + body)
             elif path.suffix == ".index" and self.killed:
                 continue  # never synced, and not used
+            elif path.suffix == ".zeros":
+                continue  # only holds disk space
             elif path.name == "meta":
                 octets = [*range(120), *range(4096, 4216)]
             if len(octets):
