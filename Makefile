@@ -20,8 +20,9 @@ RUN_TESTS = $(PYTHON) -m harness.runner $(if $(AREA),--area '$(AREA)') $(if $(ON
 .PHONY: help deps deps-run deps-test deps-bucket deps-pythons test-bucket build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator test-sim release-check certs protos docs bench old dist install \
 	uninstall test-dist test-deploy test-kubernetes soak chaos test-upgrade fuzz sim test-tsan test-asan clean
 
-# Where the simulator is built.
+# Where the simulator is built, and the optimized programs of `make ci`.
 SIM_BUILD := .build/simulations
+SIM_TESTS := distlog-sim|SimulationTests
 SIM_FLAGS := -debug-info-format none $(addprefix -Xswiftc ,-Xfrontend -sil-verify-none -Xfrontend -disable-llvm-verify)
 # FAST=1 is for campaigns: the same runs, much faster. CI keeps the checks for overlapping accesses.
 # With -enable-cmo-everything, the compiler emits some functions twice.
@@ -125,7 +126,7 @@ fix: deps-test ## format the Swift sources, list their imports in Package.swift,
 	$(PYTHON) scripts/build/reference.py
 
 # The second tier runs on optimized programs, which halves its CPU time. They are built with the simulator, whose modules they share.
-CI_BUILD = DISTLOG_BUILD_ONLY='distlog-sim|SimulationTests|distlogd|distlog-client|distlog-bench|scripted-worker' $(SIM_BUILDER) --build-tests
+CI_BUILD = DISTLOG_BUILD_ONLY='$(SIM_TESTS)|distlogd|distlog-client|distlog-bench|scripted-worker' $(SIM_BUILDER) --build-tests
 ci: ## what must pass before a change is merged: check, test, each other script once with optimized programs, and test-sim
 	@scripts/deps.sh test
 	@scripts/test/beside.sh "$(CI_BUILD)" $(MAKE) check test
@@ -152,7 +153,7 @@ simulator: deps-run
 	$(if $(FAST),scripts/check/literals.sh $(SIM_BUILD)/release/distlog-sim)
 
 test-sim: deps-run ## the simulator's own tests, each mutant, and some seeds of each kind
-	DISTLOG_BUILD_ONLY='distlog-sim|SimulationTests' $(SIM_BUILDER) --build-tests
+	DISTLOG_BUILD_ONLY='$(SIM_TESTS)' $(SIM_BUILDER) --build-tests
 	@scripts/test/simulations.sh $(SIM_BUILD)/release
 
 sim: simulator ## simulated clusters: SEED SEEDS PROFILE NODES, 60 simulated seconds each or LENGTH; MUTANTS=1 breaks each rule in turn; FAST=1
