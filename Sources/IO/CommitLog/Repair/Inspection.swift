@@ -429,7 +429,8 @@ struct Inspector<D: Disk> {
     return scanned
   }
 
-  /// Whether the invalid end of the log is a torn write, by the same rules as `Recovery.checkTail`.
+  /// Whether the invalid end of the log is a torn write. Stricter than `Recovery.checkTail`, which also cuts entries
+  /// after a clean close if they are not known to be committed.
   private func isTorn(_ scan: FrameScan<D.File>) throws(CommitLogError) -> Bool {
     // The end counts as damage if the log was closed cleanly, or if this is unknown because the meta file is
     // unreadable.
