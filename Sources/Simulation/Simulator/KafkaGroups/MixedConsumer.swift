@@ -132,7 +132,7 @@ struct MixedConsumer {
   /// Its rebalance timeout outlasts the run, and so cannot hide a handover that is stuck.
   private static var newMember: KafkaMemberState {
     var member = KafkaMemberState()
-    (member.sessionMs, member.rebalanceMs) = (KafkaConsumer.sessionMs, 3_600_000)
+    (member.sessionMs, member.rebalanceMs) = (600, 3_600_000)
     return member
   }
 }

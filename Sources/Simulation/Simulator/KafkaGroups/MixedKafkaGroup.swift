@@ -1,35 +1,44 @@
-import ClusterProtocol
-import Coordinators
+package import ClusterProtocol
+package import Coordinators
 import KafkaWire
-import LogState
+package import LogState
 import Raft
 
 /// Consumers of both of Kafka's group protocols in one group. They leave, die, freeze, lose answers, ignore partitions, and
 /// come back with another protocol. No two members may use one partition, and a commit must fail once another has used its partition.
-struct MixedKafkaGroup {
+package struct MixedKafkaGroup {
   /// It must not change during the run.
-  struct Topic {
-    var name: String = GroupSource.defaultLog
-    var partitions: [UInt64] = [0]
-    var logs: LogTable = .init()
+  package struct Topic {
+    var name: String
+    var partitions: [UInt64]
+    var logs: LogTable
+
+    package init(
+      name: String = GroupSource.defaultLog, partitions: [UInt64] = [0], logs: LogTable = .init()
+    ) {
+      self.name = name
+      self.partitions = partitions
+      self.logs = logs
+    }
 
     func assignment(of partitions: [UInt64]) -> [UInt8] {
       ConsumerAssignment(topics: logs.topics(of: partitions)).bytes
     }
   }
 
-  typealias Call = (number: UInt64, request: KafkaGroupRequest)
+  package typealias Call = (number: UInt64, request: KafkaGroupRequest)
 
-  static let name: String = "mixed"
-  /// Both in nanoseconds.
+  package static let name: String = "mixed"
+  /// All in nanoseconds.
   private static let requestTimeout: UInt64 = 1_500_000_000
   private static let pause: UInt64 = 40_000_000
+  private static let longestAbsence: UInt64 = 1_000_000_000
 
-  private(set) var breach: String?
+  package private(set) var breach: String?
   /// How often a partition has changed hands.
-  private(set) var handovers: Int = 0
+  package private(set) var handovers: Int = 0
   /// The ids in the committed state. A process that has lost its membership cannot know that at once.
-  var members: Set<String> = []
+  package var members: Set<String> = []
   private let topic: Topic
   private var random: SeededRandom
   private var consumers: [MixedConsumer] = []
@@ -39,7 +48,7 @@ struct MixedKafkaGroup {
   private var former: [KafkaMemberClaim] = []
   private var lastNumber: UInt64 = 0
 
-  init(seed: UInt64, topic: Topic = Topic()) {
+  package init(seed: UInt64, topic: Topic = Topic()) {
     (self.topic, random) = (topic, SeededRandom(seed: seed ^ 0x6D69_7865_6400))
     for instance in ["", "", "a", "b"] {
       lastNumber += 1
@@ -48,14 +57,14 @@ struct MixedKafkaGroup {
   }
 
   /// Whether the group has exactly these consumers, and they use all partitions in even shares.
-  var isSettled: Bool {
+  package var isSettled: Bool {
     let least: Int = topic.partitions.count / consumers.count
     return members == Set(consumers.map(\.claim.id))
       && consumers.flatMap(\.used).sorted() == topic.partitions
       && consumers.allSatisfy { $0.isWorking && (least...least + 1).contains($0.used.count) }
   }
 
-  mutating func step(hasFaults: Bool, at now: UInt64) -> [Call] {
+  package mutating func step(hasFaults: Bool, at now: UInt64) -> [Call] {
     var calls: [Call] = []
     func add(_ action: KafkaGroupRequest.Action, as claim: KafkaMemberClaim) {
       calls.append(
@@ -69,7 +78,7 @@ struct MixedKafkaGroup {
         let fault: Int = random.below(4)
         if fault < 2 { add(consumer.leave(), as: consumer.claim) }
         if fault < 3 { consumer = newConsumer(consumer.claim.instance) }
-        consumer.due = now + random.below(fault < 3 ? Plan.second / 5 : Plan.second)
+        consumer.due = now + random.below(fault < 3 ? Self.longestAbsence / 5 : Self.longestAbsence)
       } else if hasFaults, random.oneIn(30), let claim = former.randomElement(using: &random) {
         add(.commit([]), as: claim)
       } else if consumer.due <= now {
@@ -83,13 +92,13 @@ struct MixedKafkaGroup {
   }
 
   /// Takes the next committed entry.
-  mutating func follow(_ entry: CursorsEntry) {
+  package mutating func follow(_ entry: CursorsEntry) {
     for change in entry.kafkaGroups where change.name == Self.name {
       members = members.subtracting(change.left).union(change.members.map(\.id))
     }
   }
 
-  mutating func answered(
+  package mutating func answered(
     _ call: Call, _ outcome: KafkaGroupOutcome?, hasFaults: Bool, at now: UInt64
   ) {
     if case .commit = call.request.action, outcome == .each([]) {

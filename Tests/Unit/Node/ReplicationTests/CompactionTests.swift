@@ -115,7 +115,12 @@ import Testing
     write("A", to: "a@1")
     #expect(try kept(after: 90) == [2])
     #expect(!group[1].applied.logs.awaitsCompaction)
-    group.maxRecordsOfStep = 1
+    // A nearly full disk shortens the steps.
+    group.changeStep = {
+      CompactionRun(
+        round: $0.round, logs: $0.logs, rejected: $0.rejected, maxRecords: min($0.maxRecords, 1),
+        began: $0.began)
+    }
     write("C -")
     #expect(try kept(after: 12) == [2, 4])
   }

@@ -6,13 +6,13 @@ import SimulatedDisk
 import TestSupport
 import Testing
 
-@testable import Maintenance
-@testable import Replication
+import Maintenance
+package import Replication
 
 /// Finite disks, and the clients that fill them.
 extension Group {
   /// A group of the current feature level with the logs "kept" and "gone".
-  static func withLogs(_ count: Int, level: UInt32 = FeatureLevel.current) throws -> (
+  package static func withLogs(_ count: Int, level: UInt32 = FeatureLevel.current) throws -> (
     Group, leader: Int
   ) {
     let group = try Group(count, level: level)
@@ -26,12 +26,12 @@ extension Group {
   }
 
   @discardableResult
-  func changeLog(_ name: String, _ action: LogRequest.Action) -> CommandOutcome? {
+  package func changeLog(_ name: String, _ action: LogRequest.Action) -> CommandOutcome? {
     request(.changeLog(LogRequest(name, action)), of: leader ?? 1)
   }
 
   /// Gives a disk the size that leaves `room` bytes above `storage.full`.
-  func limit(_ number: Int, room: Int) {
+  package func limit(_ number: Int, room: Int) {
     let disk = disks[number - 1]
     disk.volume = .init(size: 16 << 20)
     self[number].prepareSpace()
@@ -40,13 +40,13 @@ extension Group {
   }
 
   /// Lets so much time pass that commits stop waiting for space.
-  func losePatience() { run(milliseconds: SpaceLedger.patience / 1_000_000 + 500) }
+  package func losePatience() { run(milliseconds: SpaceLedger.patience / 1_000_000 + 500) }
 
   /// Lets another program take the last byte, and all that becomes free.
-  func besiege(_ number: Int) { disks[number - 1].volume?.appetite = .max }
+  package func besiege(_ number: Int) { disks[number - 1].volume?.appetite = .max }
 
   /// Runs retention and packing on all servers.
-  func maintain(rounds: Int = 4) throws {
+  package func maintain(rounds: Int = 4) throws {
     for _ in 0..<rounds {
       for number in 1...disks.count { try applyRetention(number) }
       run(milliseconds: 400)
@@ -55,7 +55,7 @@ extension Group {
 
   /// Appends one entry with a record for each log. Returns whether it is committed.
   @discardableResult
-  func append(to logs: [String?], bytes: Int = 1_000) -> Bool {
+  package func append(to logs: [String?], bytes: Int = 1_000) -> Bool {
     guard let leader else { return false }
     let (batch, call) = (AppendBatch { _, _ in }, NotingCall())
     let before = offsets(logs[0], on: leader).upperBound
@@ -70,14 +70,14 @@ extension Group {
     return offsets(logs[0], on: leader).upperBound > before
   }
 
-  func offsets(_ log: String?, on number: Int) -> Range<UInt64> {
+  package func offsets(_ log: String?, on number: Int) -> Range<UInt64> {
     let state = self[number].applied
     return log.map { state.logs[$0]?.offsets ?? 0..<0 } ?? state.start
       .offset..<state.tail.nextOffset
   }
 
   /// Reads the live records that `append` has written, checks their values, and returns their number.
-  func readable(_ log: String?, on number: Int) throws -> Int {
+  package func readable(_ log: String?, on number: Int) throws -> Int {
     let (node, offsets) = (self[number], offsets(log, on: number))
     var records: [Record] = []
     if let log = log.flatMap({ node.applied.logs[$0] }) {

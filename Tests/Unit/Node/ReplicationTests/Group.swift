@@ -1,19 +1,18 @@
-import ClusterProtocol
+package import ClusterProtocol
 import Coordinators
-import KafkaRecords
 import LogState
-import Raft
-import CommitLog
-@testable import Maintenance
-@testable import Replication
-import SimulatedDisk
+package import Raft
+package import CommitLog
+package import Maintenance
+package import Replication
+package import SimulatedDisk
+package import TestSupport
 import Synchronization
-import TestSupport
 
 /// Simulated servers n1, n2 and so on, run as `ReplicaRunner` runs them: the disk gets all queued
 /// jobs at once, messages arrive in order, and each server has its own clock.
-final class Group {
-  typealias Node = Replica<SimulatedDisk>
+package final class Group {
+  package typealias Node = Replica<SimulatedDisk>
 
   private struct Letter {
     var from: Int
@@ -21,30 +20,30 @@ final class Group {
     var packet: Packet
   }
 
-  final class Clock: Sendable {
+  package final class Clock: Sendable {
     private let time = Atomic<UInt64>(1_790_000_000_000_000_000)
-    var now: UInt64 {
+    package var now: UInt64 {
       get { time.load(ordering: .relaxed) }
       set { time.store(newValue, ordering: .relaxed) }
     }
   }
 
-  var now = Instant(nanoseconds: 1_000_000_000)
-  var disks: [SimulatedDisk]
-  let clocks: [Clock]
+  package var now = Instant(nanoseconds: 1_000_000_000)
+  package var disks: [SimulatedDisk]
+  package let clocks: [Clock]
   /// Clocks that do not jump. A single server uses the earlier one of this clock and its wall
   /// clock.
-  let steadyClocks: [Clock]
+  package let steadyClocks: [Clock]
   /// Servers whose messages are lost, in both directions.
-  var cutOff: Set<Int> = []
+  package var cutOff: Set<Int> = []
   /// Servers that do not answer when others ask for the leader.
-  var silent: Set<Int> = []
+  package var silent: Set<Int> = []
   /// Servers that run the previous version from their next start on.
-  var oldVersions: Set<Int>
+  package var oldVersions: Set<Int>
   /// In nanoseconds.
   private let upgradeDelay: UInt64
   /// That of the nodes that are started from now on.
-  var retention: Retention
+  package var retention: Retention
   private var groupLimits: GroupLimits = GroupLimits()
   private let initialMembers: Int
   private var nodes: [Node?]
@@ -53,46 +52,48 @@ final class Group {
   private var held: Set<Int> = []
   /// Time to read a snapshot, in nanoseconds. Snapshots are read one after the other, as on
   /// `maintenanceThread`.
-  var snapshotTime: UInt64 = 0
-  private(set) var snapshotsRead = 0
+  package var snapshotTime: UInt64 = 0
+  package private(set) var snapshotsRead = 0
   private var reading: [(number: Int, reader: NodeID, session: UInt64, due: Instant)] = []
   /// The packing run and the request for packed records that each server waits for.
   private var packing: [Int: PackingRun] = [:]
   private var fetching: [Int: (indexes: ClosedRange<UInt64>, from: Int)] = [:]
   private var compacting: [Int: CompactionRun] = [:]
-  /// Shortens the steps of compaction, as a nearly full disk does.
-  var maxRecordsOfStep = Int.max
-  private(set) var fetches = 0
+  /// Changes each step of compaction before it runs.
+  package var changeStep: (CompactionRun) -> CompactionRun = { $0 }
+  package private(set) var fetches = 0
   /// Whether the nodes that are started from now on pack.
-  var mayPack = true
+  package var mayPack = true
   /// The same for `storage.packAfter`.
-  var packAfter: UInt64?
-  var ownWriteGrace: UInt64?
+  package var packAfter: UInt64?
+  /// The same for the codec of packs.
+  package var codec: (any BlockCodec)?
+  package var ownWriteGrace: UInt64?
   /// The same for the highest feature level that they support.
-  var level: UInt32
-  var sequenceLimits = SequenceLimits()
-  var keyIndexBytes: Int = 256 << 20
+  package var level: UInt32
+  package var sequenceLimits = SequenceLimits()
+  package var keyIndexBytes: Int = 256 << 20
   private let maxBytesForCursors: UInt64
-  var retainsWhenFull: Bool = false
+  package var retainsWhenFull: Bool = false
   /// `storage.full`, for disks that have a `volume`.
-  static let fullBytes = 128 << 10
-  var entryReads: [(number: Int, read: EntryRead)] = []
-  var holdsEntryReads = false
+  package static let fullBytes = 128 << 10
+  package var entryReads: [(number: Int, read: EntryRead)] = []
+  package var holdsEntryReads = false
   private var scans: [(node: Node, read: any CoordinatorRead)] = []
   /// Whether the reads of coordinators wait.
-  var holdsScans = false
+  package var holdsScans = false
   /// Called before a server's disk gets entries.
-  var onWrite: (Node, FrameBatch) -> Void = { _, _ in }
+  package var onWrite: (Node, FrameBatch) -> Void = { _, _ in }
   /// Whether requests for packed records stay unanswered.
-  var holdsFetches = false
+  package var holdsFetches = false
   /// The server whose answers to fetches are invalid.
-  var damagesPieces: Int?
+  package var damagesPieces: Int?
   private var letters: [Letter] = []
   private var last: UInt64 = 0
-  private(set) var outcomes: [UInt64: CommandOutcome] = [:]
+  package private(set) var outcomes: [UInt64: CommandOutcome] = [:]
   private var random: SeededRandom
 
-  init(
+  package init(
     _ count: Int = 3, level: UInt32 = FeatureLevel.current, initialMembers: Int? = nil,
     retention: Retention = Retention(),
     seed: UInt64 = 5,
@@ -116,20 +117,20 @@ final class Group {
     run(milliseconds: 3_000) { self.leader != nil }
   }
 
-  subscript(number: Int) -> Node {
+  package subscript(number: Int) -> Node {
     guard let node = nodes[number - 1] else { preconditionFailure("n\(number) is down") }
     return node
   }
 
   /// The leader with the highest term, if it has committed an entry in that term.
-  var leader: Int? {
+  package var leader: Int? {
     let leaders = (1...nodes.count).filter {
       nodes[$0 - 1]?.core.role == .leader && self[$0].core.hasCommittedInTerm
     }
     return leaders.max { self[$0].core.hard.term < self[$1].core.hard.term }
   }
 
-  func start(_ number: Int, isNew: Bool = false) throws(CommitLogError) {
+  package func start(_ number: Int, isNew: Bool = false) throws(CommitLogError) {
     var settings = Node.Settings()
     settings.useCoordinators(groups: groupLimits)
     settings.log.segmentBytes = 4096
@@ -141,7 +142,7 @@ final class Group {
     settings.maintenance.packs = mayPack
     settings.maintenance.packAfter = packAfter
     settings.ownWriteGrace = ownWriteGrace
-    if packAfter != nil { settings.log.codec = ZstdBlockCodec() }
+    settings.log.codec = codec
     settings.maintenance.compaction.stepRecords = 4
     settings.maintenance.compaction.keyIndexBytes = keyIndexBytes
     settings.sequenceLimits = sequenceLimits
@@ -172,7 +173,7 @@ final class Group {
   }
 
   /// Cuts a server's power, after its disk has performed `calls` more calls.
-  func cutPower(_ number: Int, _ fate: CrashFate = .none, calls: Int = 0) {
+  package func cutPower(_ number: Int, _ fate: CrashFate = .none, calls: Int = 0) {
     disks[number - 1].faults.powerOffAfter = disks[number - 1].calls + calls
     _ = nodes[number - 1]?.disk.perform(jobs[number - 1])
     nodes[number - 1] = nil
@@ -182,7 +183,7 @@ final class Group {
   }
 
   /// Damages the byte before the last occurrence of `byte` in the server's newest store.
-  func damage(_ number: Int, at byte: UInt8) throws {
+  package func damage(_ number: Int, at byte: UInt8) throws {
     let disk = disks[number - 1]
     let folder = try "/data/logs/" + (disk.names(in: "/data/logs").first ?? "")
     let store = try disk.names(in: folder).last { $0.hasSuffix(".store") } ?? ""
@@ -193,13 +194,13 @@ final class Group {
   }
 
   /// Stops a server's disk, so that its jobs are queued, or lets it go on.
-  func hold(_ number: Int, _ isHeld: Bool) {
+  package func hold(_ number: Int, _ isHeld: Bool) {
     if isHeld { held.insert(number) } else { held.remove(number) }
   }
 
   /// Appends a record. The returned call has its outcome when a majority has the record.
   @discardableResult
-  func propose(_ node: Int, _ value: [UInt8], to log: String? = nil) -> NotingCall {
+  package func propose(_ node: Int, _ value: [UInt8], to log: String? = nil) -> NotingCall {
     let call = NotingCall()
     let batch = AppendBatch { _, _ in }
     batch.add([Record(value: value)], log: log, for: call)
@@ -211,7 +212,7 @@ final class Group {
 
   /// Sends a request of the Durable Streams protocol for the log "s", and returns its outcome.
   @discardableResult
-  func write(_ node: Int, _ write: StreamWrite, _ values: [UInt8] = []) -> AppendOutcome? {
+  package func write(_ node: Int, _ write: StreamWrite, _ values: [UInt8] = []) -> AppendOutcome? {
     let call = NotingCall()
     let batch = AppendBatch { _, _ in }
     batch.begin()
@@ -223,7 +224,7 @@ final class Group {
     return call.outcomes.first
   }
 
-  func members(voters: Int, learners: Int = 0, wantVotes: Bool = false) -> [Member] {
+  package func members(voters: Int, learners: Int = 0, wantVotes: Bool = false) -> [Member] {
     (1...voters + learners).map {
       var member = Member(
         NodeID(low: UInt64($0)), name: "n\($0)", address: "", isLearner: $0 > voters)
@@ -233,7 +234,7 @@ final class Group {
   }
 
   /// Changes the members. Without `delivers`, the messages to the others stay undelivered.
-  func change(
+  package func change(
     _ node: Int, voters: Int, learners: Int = 0, wantVotes: Bool = false, delivers: Bool = true
   ) {
     last += 1
@@ -243,7 +244,7 @@ final class Group {
     if delivers { deliver() }
   }
 
-  func configure(_ node: Int, _ settings: LogSettings) {
+  package func configure(_ node: Int, _ settings: LogSettings) {
     last += 1
     carryOut(
       node,
@@ -252,15 +253,15 @@ final class Group {
   }
 
   /// Returns the outcome; nil if there is none yet.
-  func finishUpgrade(_ node: Int) -> CommandOutcome? { request(.finishUpgrade, of: node) }
+  package func finishUpgrade(_ node: Int) -> CommandOutcome? { request(.finishUpgrade, of: node) }
 
   /// Returns the outcome; nil if there is none yet.
-  func change(_ node: Int, _ change: MembershipChange) -> CommandOutcome? {
+  package func change(_ node: Int, _ change: MembershipChange) -> CommandOutcome? {
     request(.changeMembers(change), of: node)
   }
 
   /// Returns the outcome; nil if there is none yet.
-  func request(_ command: Command, of node: Int) -> CommandOutcome? {
+  package func request(_ command: Command, of node: Int) -> CommandOutcome? {
     last += 1
     carryOut(node, self[node].request(command, id: last, at: now))
     carryOut(node, self[node].endTurn(at: now))
@@ -268,7 +269,7 @@ final class Group {
     return outcomes[last]
   }
 
-  func run(milliseconds: UInt64, until isDone: () -> Bool = { false }) {
+  package func run(milliseconds: UInt64, until isDone: () -> Bool = { false }) {
     let end = now + milliseconds * 1_000_000
     while now < end, !isDone() {
       now = now + 5_000_000
@@ -314,7 +315,7 @@ final class Group {
   }
 
   /// Delivers the messages in order until `isDone`.
-  func deliver(until isDone: () -> Bool = { false }) {
+  package func deliver(until isDone: () -> Bool = { false }) {
     for number in 1...nodes.count { work(number) }
     while !letters.isEmpty, !isDone() {
       let letter = letters.removeFirst()
@@ -338,7 +339,7 @@ final class Group {
     }
   }
 
-  func carryOut(_ number: Int, _ effects: [ReplicaEffect]) {
+  package func carryOut(_ number: Int, _ effects: [ReplicaEffect]) {
     for effect in effects {
       switch effect {
       case .disk(let list):
@@ -358,10 +359,7 @@ final class Group {
         entryReads.append((number, read))
         if !holdsEntryReads { finishEntryReads() }
       case .maintain(.packing(let run)): packing[number] = run
-      case .maintain(.compaction(let run)):
-        compacting[number] = CompactionRun(
-          round: run.round, logs: run.logs, rejected: run.rejected,
-          maxRecords: min(run.maxRecords, maxRecordsOfStep), began: run.began)
+      case .maintain(.compaction(let run)): compacting[number] = changeStep(run)
       case .maintain(.fetch(let indexes, let other)):
         fetching[number] = (indexes, Int(other.low))
         fetches += 1
@@ -382,7 +380,7 @@ final class Group {
     }
   }
 
-  func finishEntryReads() {
+  package func finishEntryReads() {
     for (number, read) in exchange(&entryReads, with: []) {
       carryOut(number, self[number].finish(read, read.perform(self[number].engine), at: now))
     }
@@ -406,7 +404,7 @@ final class Group {
   }
 
   /// Runs retention, as a server does once a second, until there is nothing left to do.
-  func applyRetention(_ number: Int) throws(CommitLogError) {
+  package func applyRetention(_ number: Int) throws(CommitLogError) {
     for _ in 0..<1_000 {
       let node = self[number]
       let finding = try node.disk.maintenance.applyRetention(node.retentionRun(at: now))

@@ -8,14 +8,6 @@ import Testing
 @testable import Coordinators
 @testable import Replication
 
-extension RetentionDefaults {
-  static var weekOfOffsets: RetentionDefaults {
-    var defaults: RetentionDefaults = .standard
-    defaults.offsetRetention = IdleGroups.restTime
-    return defaults
-  }
-}
-
 /// The group "g" of Kafka clients on three replicas. The default log has ten records. Sessions last 1 s, rebalances 2 s.
 @Suite final class KafkaCoordinatorTests {
   private let cluster: Group

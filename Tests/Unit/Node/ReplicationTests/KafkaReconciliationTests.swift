@@ -4,11 +4,11 @@ import KafkaWire
 import LogState
 import Protobuf
 import Raft
+import Simulator
 import Testing
 
 @testable import Coordinators
 @testable import Replication
-@testable import Simulator
 
 /// The group "g" with the protocol of KIP-848, on three replicas. The topic "t" has the logs 1 to 4.
 /// Sessions last 9 s, and a member has 2 s to release a partition.

@@ -341,11 +341,3 @@ import Testing
     #expect(try single.records().count == 61)
   }
 }
-
-extension SimulatedDisk {
-  /// The disk as the next process finds it when only the process has ended.
-  func afterPowerCutOfNothing() -> SimulatedDisk {
-    var random = SeededRandom(seed: 1)
-    return afterPowerCut(.all, &random)
-  }
-}

@@ -1,20 +1,20 @@
 import ClusterProtocol
 import Coordinators
-import LogState
+package import LogState
 import Maintenance
-import Raft
-import CommitLog
-import Replication
-import SimulatedDisk
-import TestSupport
+package import Raft
+package import CommitLog
+package import Replication
+package import SimulatedDisk
+package import TestSupport
 
 /// The only server of a group. Its disk jobs are performed at once, unless a test holds them.
-struct Single {
-  let disk: SimulatedDisk
-  let replica: Replica<SimulatedDisk>
-  var now = Instant(nanoseconds: 1_000_000_000)
+package struct Single {
+  package let disk: SimulatedDisk
+  package let replica: Replica<SimulatedDisk>
+  package var now = Instant(nanoseconds: 1_000_000_000)
   /// Outcomes of commands, by their numbers.
-  private(set) var outcomes: [UInt64: CommandOutcome] = [:]
+  package private(set) var outcomes: [UInt64: CommandOutcome] = [:]
   /// Whether the disk ignores writes of entries.
   private let savesOnly: Bool
   /// Whether the disk waits until `finish` or `workOn`.
@@ -23,9 +23,9 @@ struct Single {
   private var given: [DiskJob] = []
   private var last: UInt64 = 0
   /// Called before the disk performs jobs.
-  var onDisk: ([DiskJob]) -> Void = { _ in }
+  package var onDisk: ([DiskJob]) -> Void = { _ in }
 
-  init(
+  package init(
     _ disk: SimulatedDisk = SimulatedDisk(), isNew: Bool = true, retention: UInt64 = 0,
     worksDisk: Bool = true, maxUncommittedBytes: Int = 256 << 20
   ) throws(CommitLogError) {
@@ -38,7 +38,7 @@ struct Single {
   }
 
   /// Opens a replica that has handled no event yet, and knows only what is on its disk.
-  static func open(
+  package static func open(
     _ disk: SimulatedDisk, isNew: Bool = false, retention: UInt64 = 0,
     maxUncommittedBytes: Int = 256 << 20, at now: Instant = Instant(nanoseconds: 1_000_000_000)
   ) throws(CommitLogError) -> Replica<SimulatedDisk> {
@@ -60,7 +60,7 @@ struct Single {
   }
 
   /// Carries out the effects, and those that follow from them.
-  mutating func carryOut(_ effects: [ReplicaEffect]) {
+  package mutating func carryOut(_ effects: [ReplicaEffect]) {
     var effects = effects
     repeat {
       for effect in effects {
@@ -87,7 +87,7 @@ struct Single {
 
   /// Queues `count` writes of one entry each behind another one. The caller performs them, and
   /// passes the results to `finish`.
-  mutating func gather(_ count: Int) -> [DiskJob] {
+  package mutating func gather(_ count: Int) -> [DiskJob] {
     isHeld = true
     for number in 0...count { _ = initProducer(name: "\(number)") }
     let first = given
@@ -95,14 +95,14 @@ struct Single {
     return given
   }
 
-  mutating func finish(_ turn: DiskTurn) {
+  package mutating func finish(_ turn: DiskTurn) {
     isHeld = false
     given = []
     carryOut(replica.done(turn, at: now))
   }
 
   /// Sends requests while the disk waits, each as a call of its own. Returns the calls.
-  mutating func send(_ requests: [[UInt8]], isWaiting: Bool = false) -> [NotingCall] {
+  package mutating func send(_ requests: [[UInt8]], isWaiting: Bool = false) -> [NotingCall] {
     isHeld = true
     return requests.map { value in
       let call = NotingCall(isWaiting: isWaiting)
@@ -112,12 +112,12 @@ struct Single {
   }
 
   /// Lets the disk perform the queued jobs, and those that follow.
-  mutating func workOn() {
+  package mutating func workOn() {
     isHeld = false
     carryOut([])
   }
 
-  mutating func propose(
+  package mutating func propose(
     _ values: [String], stamp: ProducerStamp? = nil, expecting offset: UInt64? = nil,
     as subject: String = ""
   ) -> AppendOutcome? {
@@ -130,7 +130,7 @@ struct Single {
   }
 
   /// Appends requests of one record each that arrive together, each from a call of its own.
-  mutating func propose(
+  package mutating func propose(
     together requests: [(value: String, stamp: ProducerStamp?, expecting: UInt64?)]
   ) -> [AppendOutcome?] {
     let batch = AppendBatch()
@@ -145,7 +145,7 @@ struct Single {
     return calls.map(\.outcomes.first)
   }
 
-  mutating func initProducer(as subject: String = "", name: String = "") -> ProducerStamp? {
+  package mutating func initProducer(as subject: String = "", name: String = "") -> ProducerStamp? {
     last += 1
     carryOut(replica.request(.initProducer(subject: subject, name: name), id: last, at: now))
     guard case .producer(let id, let epoch)? = outcomes[last] else { return nil }
@@ -153,7 +153,7 @@ struct Single {
   }
 
   /// Removes the segments that retention does not keep. Returns their number.
-  func applyRetention() throws(CommitLogError) -> Int {
+  package func applyRetention() throws(CommitLogError) -> Int {
     let applied = replica.applied.tail.nextIndex - 1
     var count = 0
     while try replica.disk.checkpointer.removeSegment(
@@ -165,7 +165,7 @@ struct Single {
     return count
   }
 
-  func records() throws(CommitLogError) -> [String] {
+  package func records() throws(CommitLogError) -> [String] {
     let reader = LogReader(replica.engine, reach: .disk)
     let end = replica.committedEnd
     let records = try reader.read(from: 0, maxRecords: 10_000, maxBytes: 1 << 20)

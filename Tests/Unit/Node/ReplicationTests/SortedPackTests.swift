@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import KafkaRecords
 import LogState
 import Protobuf
 import Raft
@@ -21,6 +22,7 @@ import Testing
     group = try Group.withLogs(1).0
     group.disks[0].clock = { [clock = group.clocks[0]] in clock.now }
     group.packAfter = 1_000_000_000
+    group.codec = ZstdBlockCodec()
     group.cutPower(1, .all)
     try group.start(1)
     group.run(milliseconds: 1_000)

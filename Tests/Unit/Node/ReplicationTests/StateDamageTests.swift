@@ -167,21 +167,6 @@ import Testing
 }
 
 extension SimulatedDisk {
-  /// The checkpoint files of the only log.
-  func checkpoints() throws -> [String] {
-    let folder = "/data/logs/\(UniqueID(high: 1, low: 3))"
-    return try names(in: folder).filter { $0.hasSuffix("checkpoint") }.map { "\(folder)/\($0)" }
-  }
-
-  /// Damages one byte of a file, or all of them.
-  func spoil(_ file: String, at place: Int? = nil) {
-    var bytes = bytes(of: file)
-    for index in bytes.indices where place == nil || index == min(place ?? 0, bytes.count - 1) {
-      bytes[index] = ~bytes[index]
-    }
-    setBytes(bytes, of: file)
-  }
-
   fileprivate func files(in folder: String) throws -> [String] {
     try names(in: folder).flatMap { name in
       let path = "\(folder)/\(name)"
