@@ -209,10 +209,13 @@ let node: [Target] = [
 let simulation: [Target] = [
   layer("Simulation", "SimulatedDisk", uses: "CommitLog"),
   layer(
+    "Simulation", "MixedConsumers",
+    uses: "KafkaWire", "Raft", "ClusterProtocol", "LogState", "Coordinators"),
+  layer(
     "Simulation", "Simulator",
-    uses: "Protobuf", "GRPCWire", "JSON", "Jobs", "Terms", "KafkaWire", "Mutants", "Raft",
-    "ClusterProtocol", "CommitLog", "LogState", "Maintenance", "Indexing", "Replication",
-    "Coordinators", "Bucket", "SimulatedDisk"
+    uses: "Protobuf", "GRPCWire", "JSON", "Jobs", "Terms", "Mutants", "Raft", "ClusterProtocol",
+    "CommitLog", "LogState", "Maintenance", "Indexing", "Replication", "Coordinators", "Bucket",
+    "SimulatedDisk", "MixedConsumers"
   ),
 ]
 
@@ -241,7 +244,11 @@ let programs: [Target] = [
 ]
 
 let tests: [Target] = [
-  testSupport("TestSupport", uses: "CommitLog", "Replication"),
+  testSupport("TestSupport"),
+  testSupport(
+    "TestReplicas",
+    uses: "Raft", "ClusterProtocol", "CommitLog", "LogState", "Maintenance", "Replication",
+    "Coordinators", "SimulatedDisk"),
   testSupport(
     "FuzzTargets",
     uses: "Protobuf", "TextFormats", "GRPCWire", "AccessControl", "JSON", "ProtobufJSON", "Terms",
@@ -284,14 +291,45 @@ let tests: [Target] = [
     uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog", "LogState"),
   test(
     "Unit/Node", "ReplicationTests",
-    uses: "Protobuf", "GRPCWire", "Jobs", "KafkaWire", "Raft", "DiskPlanner", "ClusterProtocol",
-    "CommitLog", "KafkaRecords", "LogState", "Maintenance", "Replication", "Coordinators",
-    "SimulatedDisk", "Simulator", "TestSupport"),
+    uses: "Protobuf", "Jobs", "Raft", "ClusterProtocol", "CommitLog", "LogState", "Maintenance",
+    "Replication", "SimulatedDisk", "TestReplicas"),
+  test(
+    "Unit/Node", "QueueTests",
+    uses: "Protobuf", "Jobs", "Raft", "ClusterProtocol", "CommitLog", "LogState", "Replication",
+    "Coordinators", "SimulatedDisk", "TestSupport", "TestReplicas"),
+  test(
+    "Unit/Node", "ConsumerGroupTests",
+    uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog", "LogState", "Maintenance",
+    "Replication", "Coordinators", "TestReplicas"),
+  test(
+    "Unit/Node", "KafkaGroupTests",
+    uses: "Protobuf", "KafkaWire", "Raft", "ClusterProtocol", "CommitLog", "LogState",
+    "Replication", "Coordinators", "MixedConsumers", "TestReplicas"),
+  test(
+    "Unit/Node", "TransactionTests",
+    uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog", "LogState", "Replication",
+    "Coordinators", "SimulatedDisk", "TestReplicas"),
+  test(
+    "Unit/Node", "NamedLogTests",
+    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "LogState", "Maintenance",
+    "Replication", "SimulatedDisk", "TestReplicas"),
+  test(
+    "Unit/Node", "DiskSpaceTests",
+    uses: "Protobuf", "Raft", "DiskPlanner", "ClusterProtocol", "CommitLog", "LogState",
+    "Maintenance", "Replication", "Coordinators", "SimulatedDisk", "TestReplicas"),
+  test(
+    "Unit/Node", "PackTests",
+    uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog", "KafkaRecords", "LogState",
+    "Maintenance", "Replication", "SimulatedDisk", "TestReplicas"),
+  test(
+    "Unit/Node", "ReplicaRecoveryTests",
+    uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog", "LogState", "Maintenance",
+    "Replication", "SimulatedDisk", "TestReplicas"),
   test(
     "Unit/Node", "ReplicaRunnerTests",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS",
     "Serving", "RPC", "LogState", "Maintenance", "Replication", "ReplicaAccess", "ReplicaRunner",
-    "LogOperations", "GRPCFrontend", "Administration", "TestSupport",
+    "LogOperations", "GRPCFrontend", "Administration", "TestSupport", "TestReplicas",
     products: nio + [.product(name: "NIOEmbedded", package: "swift-nio")]),
   test(
     "Unit/Simulation", "SimulationTests",

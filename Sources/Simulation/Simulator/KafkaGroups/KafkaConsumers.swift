@@ -1,5 +1,6 @@
 import ClusterProtocol
 import Coordinators
+import MixedConsumers
 import Replication
 import Raft
 

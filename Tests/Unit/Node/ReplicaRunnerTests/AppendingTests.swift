@@ -5,7 +5,7 @@ import NIOCore
 import NIOPosix
 import ReplicaRunner
 import Synchronization
-import TestSupport
+import TestReplicas
 import Testing
 
 /// Append requests from several event loops of one server.

@@ -14,6 +14,7 @@ import Raft
 import Serving
 import Synchronization
 import TLS
+import TestReplicas
 import TestSupport
 
 /// Several servers in one process, with real sockets, mutual TLS and files.

@@ -4,7 +4,7 @@ import CommitLog
 import Replication
 import NIOCore
 import ReplicaRunner
-import TestSupport
+import TestReplicas
 import Testing
 
 @Suite(.serialized) struct ReplicationTests {

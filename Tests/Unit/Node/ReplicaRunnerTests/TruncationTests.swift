@@ -3,6 +3,7 @@ import Dispatch
 import ReplicaAccess
 import Replication
 import ReplicaRunner
+import TestReplicas
 import TestSupport
 import Testing
 

@@ -4,7 +4,7 @@ import CommitLog
 import LogState
 import Protobuf
 import Raft
-import TestSupport
+import TestReplicas
 import Testing
 
 @Suite struct AppendBatchTests {

@@ -2,7 +2,7 @@ import LogState
 import Raft
 import CommitLog
 import Replication
-import TestSupport
+import TestReplicas
 import Testing
 
 /// How a leader groups, limits and answers append requests. `ReplicaTests` tests their offsets.

@@ -6,7 +6,7 @@ import Protobuf
 import Raft
 import Replication
 import SimulatedDisk
-import TestSupport
+import TestReplicas
 import Testing
 
 /// The feature level of a cluster whose servers have different versions.

@@ -1,6 +1,7 @@
 import ClusterProtocol
 import CommitLog
 import Raft
+import TestReplicas
 import Testing
 
 @testable import Replication

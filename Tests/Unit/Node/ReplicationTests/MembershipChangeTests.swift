@@ -3,6 +3,7 @@ import CommitLog
 import LogState
 import Raft
 import SimulatedDisk
+import TestReplicas
 import Testing
 
 @testable import Maintenance

@@ -4,6 +4,7 @@ import LogState
 import Maintenance
 import Raft
 import Replication
+import TestReplicas
 import Testing
 
 /// What a server does without a request.

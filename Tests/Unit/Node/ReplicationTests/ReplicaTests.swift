@@ -5,7 +5,7 @@ import CommitLog
 @testable import Maintenance
 @testable import Replication
 import SimulatedDisk
-import TestSupport
+import TestReplicas
 import Testing
 
 @Suite struct ReplicaTests {

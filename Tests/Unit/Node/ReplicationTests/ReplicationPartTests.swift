@@ -1,6 +1,7 @@
 import CommitLog
 import LogState
 import Raft
+import TestReplicas
 import Testing
 
 @testable import Replication

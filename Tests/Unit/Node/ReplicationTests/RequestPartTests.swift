@@ -2,7 +2,7 @@ import ClusterProtocol
 import CommitLog
 import LogState
 import Raft
-import TestSupport
+import TestReplicas
 import Testing
 
 @testable import Replication

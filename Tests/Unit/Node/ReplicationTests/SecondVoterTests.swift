@@ -3,6 +3,7 @@ import Maintenance
 import Replication
 import Raft
 import SimulatedDisk
+import TestReplicas
 import Testing
 
 @Suite struct SecondVoterTests {

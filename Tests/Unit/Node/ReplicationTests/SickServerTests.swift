@@ -3,7 +3,7 @@ import Replication
 import LogState
 import Raft
 import SimulatedDisk
-import TestSupport
+import TestReplicas
 import Testing
 
 @Suite struct SickServerTests {

@@ -1,6 +1,7 @@
 import Raft
 import CommitLog
 import Replication
+import TestReplicas
 import Testing
 
 /// The leader needs several seconds to read a follower's snapshot.

@@ -5,7 +5,7 @@ import Raft
 import CommitLog
 import Replication
 import SimulatedDisk
-import TestSupport
+import TestReplicas
 import Testing
 
 /// A leader that has removed its first entries, and a server that joins. Messages arrive at once

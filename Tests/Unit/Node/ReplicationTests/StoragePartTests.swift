@@ -1,5 +1,6 @@
 import CommitLog
 import Raft
+import TestReplicas
 import Testing
 
 @testable import Maintenance
