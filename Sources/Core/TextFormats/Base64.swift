@@ -90,27 +90,14 @@ package enum Base64 {
     _ text: UnsafeRawBufferPointer, alphabet: Alphabet, into bytes: UnsafeMutableRawBufferPointer
   ) -> Int? {
     precondition(bytes.count >= space(toDecode: text.count), "no space for \(text.count) digits")
-    guard let start = text.baseAddress, var target = bytes.baseAddress else { return 0 }
+    guard let start = text.baseAddress, let target = bytes.baseAddress else { return 0 }
     var count: Int = text.count
     if count % 4 == 0 {
       for _ in 0..<2 where count > 0 && text[count - 1] == padding { count -= 1 }
     }
     guard count % 4 != 1 else { return nil }
-    var digits: UnsafePointer<UInt8> = start.assumingMemoryBound(to: UInt8.self)
-    let groupsEnd: UnsafePointer<UInt8> = digits + count / 4 * 4
-    var classes: UInt32 = 0
-    digitBits.withUnsafeBufferPointer { table in
-      func bits(_ place: Int) -> UInt32 { table[place << 8 &+ Int(digits[place])] }
-      func put(_ group: UInt32) {
-        target.storeBytes(of: group.littleEndian, as: UInt32.self)
-        classes |= group
-        target += 3
-      }
-      while digits < groupsEnd {
-        put(bits(0) | bits(1) | bits(2) | bits(3))
-        digits += 4
-      }
-      if count % 4 > 0 { put(bits(0) | bits(1) | (count % 4 == 3 ? bits(2) : 0)) }
+    let classes: UInt32 = digitBits.withUnsafeBufferPointer { [count] table in
+      decode(start.assumingMemoryBound(to: UInt8.self), count: count, by: table, into: target)
     }
     let foreign: UInt32 =
       switch alphabet {
@@ -119,6 +106,32 @@ package enum Base64 {
       case .either: 0
       }
     return classes & (noDigit | foreign) == 0 ? count * 3 / 4 : nil
+  }
+
+  /// Decodes digits without padding, and returns their classes. This is no closure, because it changes several variables:
+  /// see scripts/check/closures.sh.
+  private static func decode(
+    _ start: UnsafePointer<UInt8>, count: Int, by table: UnsafeBufferPointer<UInt32>,
+    into bytes: UnsafeMutableRawPointer
+  ) -> UInt32 {
+    func bits(_ digits: UnsafePointer<UInt8>, _ place: Int) -> UInt32 {
+      table[place << 8 &+ Int(digits[place])]
+    }
+    let groupsEnd: UnsafePointer<UInt8> = start + count / 4 * 4
+    var digits: UnsafePointer<UInt8> = start
+    var target: UnsafeMutableRawPointer = bytes
+    var classes: UInt32 = 0
+    while digits < groupsEnd {
+      let group: UInt32 = bits(digits, 0) | bits(digits, 1) | bits(digits, 2) | bits(digits, 3)
+      target.storeBytes(of: group.littleEndian, as: UInt32.self)
+      classes |= group
+      digits += 4
+      target += 3
+    }
+    guard count % 4 > 0 else { return classes }
+    let rest: UInt32 = bits(digits, 0) | bits(digits, 1) | (count % 4 == 3 ? bits(digits, 2) : 0)
+    target.storeBytes(of: rest.littleEndian, as: UInt32.self)
+    return classes | rest
   }
 
   // MARK: Tables
