@@ -42,7 +42,7 @@ spec:
       containers:
         - name: distlogd
           # Replace it with the image that you have built from deploy/Dockerfile.
-          image: registry.example/distlog:2.0.0
+          image: registry.example/distlog:2.1.0
           command: [/usr/bin/distlogd, serve, --config, /etc/distlog/config/distlogd.yaml]
           env:
             - name: DISTLOG_NODE_ID

@@ -1,5 +1,5 @@
 /// The version of distlog.
 package enum ProjectVersion {
   /// Must match the latest version in CHANGELOG.md.
-  package static let current = "2.0.0"
+  package static let current = "2.1.0"
 }

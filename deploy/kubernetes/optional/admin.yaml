@@ -15,7 +15,7 @@ spec:
     seccompProfile: {type: RuntimeDefault}
   containers:
     - name: client
-      image: registry.example/distlog:2.0.0
+      image: registry.example/distlog:2.1.0
       # The image has no shell and no sleep. This logs changes of the servers, and waits long for those that are down.
       command: [/usr/bin/distlog-client, servers, --watch, --timeout, 24h]
       env:

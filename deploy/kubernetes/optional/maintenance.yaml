@@ -15,7 +15,7 @@ spec:
     seccompProfile: {type: RuntimeDefault}
   containers:
     - name: distlogd
-      image: registry.example/distlog:2.0.0
+      image: registry.example/distlog:2.1.0
       # To restore a backup: [restore, "-", --data-dir, /var/lib/distlog/data], and tty: false.
       args: [recover, /var/lib/distlog/data]
       tty: true
