@@ -96,7 +96,6 @@ package final class ConsumeSession {
           break
         }
         try checkGap(of: batch)
-        try options.requireAllPartitions(in: batch)
         options.advance(past: batch)
         firstGuard = firstGuard ?? batch.guard
         if options.isBackward { batch.guard = firstGuard }
@@ -120,7 +119,6 @@ package final class ConsumeSession {
     guard options.readsSeveral, !awaitsPosition,
       let batch = stream?.take(if: { batch in
         batch.count > 0 && batch.lostRecords == 0 && batch.gap == nil
-          && (try? options.requireAllPartitions(in: batch)) != nil
       })
     else { return nil }
     options.advance(past: batch)
@@ -269,7 +267,7 @@ package final class ConsumeSession {
     if options.stop != .never { heartbeat = min(heartbeat, Self.maxHeartbeatInterval) }
     var request = options.request(heartbeat: heartbeat)
     // Only a request with `keys` or `tags` gets heartbeats while the server searches for its start.
-    if !request.keyFilter.isEmpty, seeds.featureLevel.read({ $0 }) >= NewField.level {
+    if !request.keyFilter.isEmpty {
       request.keys.append(exchange(&request.keyFilter, with: []))
     }
     try await seeds.admit(request.serialized(), to: LogMethod.consumeStream.path, before: limit)
@@ -289,16 +287,13 @@ package final class ConsumeSession {
     } catch {
       throw DistlogError(error)
     }
-    let position: RecordBatch
     do {
-      position = try answer.span.bytes.withUnsafeBytes { bytes throws(ProtobufError) in
+      return try answer.span.bytes.withUnsafeBytes { bytes throws(ProtobufError) in
         try RecordBatch(copying: bytes)
       }
     } catch {
       throw .malformedResponse("log.v1.ConsumeResponse", error)
     }
-    try DistlogError.requireOnePartition(options.log, among: position.partitions)
-    return position
   }
 }
 

@@ -35,8 +35,6 @@ final class ConsumeStream: @unchecked Sendable {
   private let shared = Mutex(Shared())
   /// How long the server may send nothing, not even a heartbeat, before the call fails.
   private let maxSilence: Duration
-  /// The name in a request for one log, if it lacks a partition.
-  private let plainName: String?
 
   // The properties below are used only on the event loop.
   private var call: ClientCall?
@@ -54,8 +52,6 @@ final class ConsumeStream: @unchecked Sendable {
     self.channel = channel
     self.maxSilence = maxSilence
     orderPosition = request.logs.isEmpty && !request.wholeTopic ? nil : []
-    let isOneLog: Bool = request.logs.isEmpty && !request.wholeTopic
-    plainName = isOneLog && LogName.isPlain(request.log) ? request.log : nil
     let message = request.serialized()
     channel.eventLoop.execute { self.open(message) }
   }
@@ -177,10 +173,6 @@ extension ConsumeStream: ClientCallHandler {
     do {
       checkedBytes = call.receivedBytes
       let batch = try RecordBatch(copying: message)
-      // Servers before 2.0 do not refuse the name.
-      if batch.partitions > 1, let plainName {
-        return giveUp(.partitionNeeded(plainName, among: batch.partitions))
-      }
       transactionWait.note(batch.openTransaction)
       var isForReader = batch.count > 0 || batch.lostRecords > 0 || batch.isStalled
       if let before = orderPosition {

@@ -75,7 +75,6 @@ extension DistlogClient {
     do {
       let cursor: CursorInfo = try await call(
         .getCursor, GetCursorRequest(log: log, name: name).serialized())
-      try DistlogError.requireOnePartition(log, among: cursor.partitions)
       return Cursor(cursor)
     } catch {
       guard error.reason == .cursorNotFound else { throw error }
@@ -177,8 +176,6 @@ extension DistlogClient {
     // A server that is cut off from the others knows an old end of the log.
     options.isLinearizable = true
     let request = options.positionRequest().serialized()
-    let response: ConsumeResponse = try await call(.consume, request)
-    try DistlogError.requireOnePartition(log, among: response.partitions)
-    return response
+    return try await call(.consume, request)
   }
 }

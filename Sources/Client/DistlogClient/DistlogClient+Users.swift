@@ -68,15 +68,9 @@ extension DistlogClient {
   }
 
   /// Removes all stored rules of a subject. Afterwards, throws RIGHT_REMAINS if it is still allowed anything.
-  package func revokeAll(of subject: String, stored: [ACLRule]) async throws(DistlogError)
-    -> AccessUpdate
-  {
+  package func revokeAll(of subject: String) async throws(DistlogError) -> AccessUpdate {
     var request = ChangeRulesRequest()
     request.revokeAll = subject
-    // A server of 1.5 knows only this field.
-    request.revoke = stored.map {
-      ACLRule(subject, $0.action, on: $0.object, denies: $0.denies).message
-    }
     return try await changeAccess(.changeRules, request)
   }
 

@@ -2,25 +2,16 @@ internal import GRPCWire
 internal import LogAPI
 internal import Protobuf
 
-/// A field of a request that a server of 1.5 would ignore, so that the call would do something else than the user has asked.
+/// A field of a request that a server of 2.0 would ignore, so that the call would do something else than the user has asked.
 ///
-/// Once a cluster has feature level 11, all its servers know these fields. Below that, the client refuses a request that sets
+/// Once a cluster has feature level 12, all its servers know these fields. Below that, the client refuses a request that sets
 /// one. It learns the level from the list of servers that it asks for on each connection, so the check needs no call of its
 /// own unless it is about to refuse. Single calls and reads are checked, but not the batches of a `ProduceStream`.
 struct NewField: Sendable {
   /// Only what users ask for belongs here. A field that the library sets by itself must be harmless to ignore.
-  static let all: [NewField] = [
-    NewField("indexes", in: ["CreateLog", "UpdateLog"], at: [2, 25]),
-    NewField("guards", in: ["Produce"], at: [17]),
-    NewField("guards", in: ["ProduceAll"], at: [1, 17]),
-    NewField("filters with several keys", in: ["ConsumeStream"], at: [28]),
-    NewField("filters with tags", in: ["ConsumeStream"], at: [29]),
-    NewField("backward reads", in: ["ConsumeStream"], at: [31]),
-    NewField("reads with a limit", in: ["ConsumeStream"], at: [32]),
-    NewField("guards", in: ["ConsumeStream"], at: [33]),
-    NewField("erasures", in: ["Erase"], at: []),
-  ]
-  static let level: UInt32 = 11
+  /// A row looks like `NewField("indexes", in: ["CreateLog", "UpdateLog"], at: [2, 25])`.
+  static let all: [NewField] = []
+  static let level: UInt32 = 12
 
   let title: String
   private let methods: [String]
@@ -79,6 +70,6 @@ extension Seeds {
     throw DistlogError(
       .client, reason: .featureLevel,
       "the cluster needs feature level \(NewField.level) for \(field.title)",
-      hint: "upgrade all servers to 2.0, then run `distlog-client cluster upgrade`")
+      hint: "upgrade all servers to 2.1, then run `distlog-client cluster upgrade`")
   }
 }

@@ -17,7 +17,7 @@ actor Seeds {
   private let configuration: ClientConfiguration
   private let tls: CurrentTLS
   nonisolated let warnings: Warnings
-  /// The cluster's feature level, according to the server that was asked last. Servers of 1.5 name none.
+  /// The cluster's feature level, according to the server that was asked last.
   nonisolated let featureLevel: Monitor<UInt32> = Monitor(0)
   private var credentials: ClientCredentials
   nonisolated let eventLoop: any EventLoop
@@ -429,6 +429,7 @@ extension Seeds {
     guard list.clusterId == cluster || list.clusterId.isEmpty else {
       throw .otherCluster(address, list.clusterId, expected: cluster)
     }
+    // Servers before 2.0 name no level. Nor does a later one that has applied no entry yet.
     if list.featureLevel == 0, !isVerified(address) {
       try await channel.requireSupportedVersion(of: address, timeout: timeout)
     }

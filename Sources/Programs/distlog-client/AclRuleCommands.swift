@@ -91,7 +91,7 @@ struct AclRevokeCommand: Verb {
     }
     let update: AccessUpdate =
       all
-      ? try await client.revokeAll(of: subject.text, stored: stored)
+      ? try await client.revokeAll(of: subject.text)
       : try await client.revoke(named)
     let missing: [ACLRule] = named.filter { rule in
       update.revoked < named.count && !stored.contains { $0.text == rule.text }

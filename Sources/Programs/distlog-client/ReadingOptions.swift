@@ -102,9 +102,7 @@ struct ReadingOptions: ParsableArguments {
     options.stop = stop?.resolved(now: WallClock.now) ?? .never
     options.lost = onLost == .skip ? .skip : .fail
     options.isLinearizable = linearizable
-    // Servers of 1.5 know a single key.
-    options.key = Array((keyFilter.first ?? "").utf8)
-    options.keys = keyFilter.dropFirst().map { Array($0.utf8) }
+    options.keys = keyFilter.map { Array($0.utf8) }
     options.tags = tagFilter.map { Array($0.utf8) }
     if isBackward {
       guard !options.readsSeveral else {

@@ -1,4 +1,4 @@
-"""Clients refuse a server before 1.5, and a new field while the cluster may have servers of 1.5.
+"""Clients refuse a server before 2.0, and a new field while the cluster may have servers of 2.0.
 
     server_versions.py [CHECK ...]
 """
@@ -26,16 +26,16 @@ ZONES: dict[str, str] = {"log.v1.Schedule.zone": "zones"}  # stands for any new 
 class Leader(grpc.GenericRpcHandler):
     """Notes its calls, and gives empty answers. Like the servers before 2.0, it names no feature level at first."""
 
-    def __init__(self, has_schedules: bool) -> None:
+    def __init__(self, has_erasures: bool) -> None:
         self.address: str = ""
         self.level: int = 0
         self.early_lists: int = 0  # how many more lists it gives before it has applied an entry, and so knows its level
         self.calls: list[str] = []
-        self._has_schedules: bool = has_schedules
+        self._has_erasures: bool = has_erasures
 
     def service(self, details: grpc.HandlerCallDetails) -> grpc.RpcMethodHandler | None:
         self.calls.append(name := details.method.rpartition("/")[2])
-        if "Schedule" in name and not self._has_schedules:
+        if "Erasures" in name and not self._has_erasures:
             return None
         applied: int = int(self.early_lists <= 0)
         self.early_lists -= name == "GetServers"
@@ -45,8 +45,8 @@ class Leader(grpc.GenericRpcHandler):
 
 
 @contextlib.contextmanager
-def leading(cluster: clusters.Cluster, has_schedules: bool) -> Iterator[Leader]:
-    node, leader = cluster.workspace.certificate("node1"), Leader(has_schedules)
+def leading(cluster: clusters.Cluster, has_erasures: bool) -> Iterator[Leader]:
+    node, leader = cluster.workspace.certificate("node1"), Leader(has_erasures)
     key, certificate, ca = (pathlib.Path(name).read_bytes() for name in (node.key, node.certificate, node.ca))
     server = grpc.server(concurrent.futures.ThreadPoolExecutor(2), [leader])
     port: int = server.add_secure_port("127.0.0.1:0", grpc.ssl_server_credentials([(key, certificate)], ca, True))
@@ -59,64 +59,52 @@ def leading(cluster: clusters.Cluster, has_schedules: bool) -> Iterator[Leader]:
 
 
 @check
-def a_server_before_1_5_is_named_and_gets_no_request(cluster: clusters.Cluster) -> None:
-    with leading(cluster, has_schedules=False) as leader:
-        says: str = f"{leader.address} runs a version before 1.5"
+def a_server_before_2_0_is_named_and_gets_no_request(cluster: clusters.Cluster) -> None:
+    with leading(cluster, has_erasures=False) as leader:
+        says: str = f"{leader.address} runs a version before 2.0"
         for line in "produce a", "cat", "servers", "queue discard q --error text --yes":
             cluster.client(*line.split(), servers_at=leader.address, code=76, says=says)
         with pythonlibrary.connect(cluster.nodes[0], at=leader, timeout=HANG) as client:
             for call in lambda: client.produce("a"), lambda: list(client.consume()), lambda: client.discard_jobs("q"):
                 equal(raises(distlog.DistlogError, call, says).is_outcome_unknown, False)
-        equal(set(leader.calls), {"GetServers", "ListSchedules"})
+        equal(set(leader.calls), {"GetServers", "ListErasures"})
 
 
 @check
-def a_level_below_10_vouches_for_no_server(cluster: clusters.Cluster) -> None:
-    """After a rolling upgrade from 1.4 by mistake, the last list may be a new server's, and the leader an old server."""
-    with leading(cluster, has_schedules=False) as leader, \
+def a_level_below_11_vouches_for_no_server(cluster: clusters.Cluster) -> None:
+    """After a rolling upgrade from 1.5 by mistake, the last list may be a new server's, and the leader an old server."""
+    with leading(cluster, has_erasures=False) as leader, \
             pythonlibrary.connect(cluster.nodes[0], at=leader, timeout=HANG) as client:
-        leader.level = 9
-        raises(distlog.DistlogError, lambda: client.create_log("a"), "runs a version before 1.5")
-        equal(set(leader.calls), {"GetServers", "ListSchedules"})
+        leader.level = 10
+        raises(distlog.DistlogError, lambda: client.create_log("a"), "runs a version before 2.0")
+        equal(set(leader.calls), {"GetServers", "ListErasures"})
 
 
 @check
 def a_new_field_is_refused_until_the_level_has_risen(cluster: clusters.Cluster) -> None:
-    with leading(cluster, has_schedules=True) as leader, mock.patch.dict(versions.NEW_FIELDS, ZONES), \
+    with leading(cluster, has_erasures=True) as leader, mock.patch.dict(versions.NEW_FIELDS, ZONES), \
             pythonlibrary.connect(cluster.nodes[0], at=leader, timeout=HANG) as client:
         def calls_for(zone: str | None) -> list[str]:
             leader.calls.clear()
             client.set_schedule("q", "nightly", cron="@daily", zone=zone, headers={"a": "b"})
             return leader.calls
-        equal(calls_for(None), ["GetServers", "ListSchedules", "SetSchedule"])
+        equal(calls_for(None), ["GetServers", "ListErasures", "SetSchedule"])
         equal(calls_for(None), ["SetSchedule"])
-        equal(raises(distlog.DistlogError, lambda: calls_for("UTC"), "level 11 for zones").reason, "FEATURE_LEVEL")
-        equal(leader.calls, ["GetServers"])
         leader.level = 11
+        equal(raises(distlog.DistlogError, lambda: calls_for("UTC"), "level 12 for zones").reason, "FEATURE_LEVEL")
+        equal(leader.calls, ["GetServers"])
+        leader.level = 12
         equal(calls_for("UTC"), ["GetServers", "SetSchedule"])
         equal(calls_for("UTC"), ["SetSchedule"])
 
 
 @check
-def no_server_of_1_5_gets_a_guard_or_a_filter_that_it_would_ignore(cluster: clusters.Cluster) -> None:
-    with leading(cluster, has_schedules=True) as leader, \
-            pythonlibrary.connect(cluster.nodes[0], at=leader, timeout=HANG) as client:
-        for call in (lambda: client.history("a", key="k"), lambda: next(client.consume(0, tags=["t"])),
-                     lambda: client.produce("v", guard=distlog.Guard(0)),
-                     lambda: client.produce_all(distlog.Append("a", ["v"], guard=distlog.Guard(0)))):
-            raises(distlog.DistlogError, call, "feature level 11")
-        equal(set(leader.calls), {"GetServers", "ListSchedules", "InitProducer"})
-
-
-@check
 def a_cluster_that_is_starting_is_not_taken_for_an_old_one(cluster: clusters.Cluster) -> None:
-    with leading(cluster, has_schedules=True) as leader:
-        leader.level, leader.early_lists = 11, 6
-        cluster.client("log", "create", "a", "--index", "on", servers_at=leader.address)
-        leader.early_lists = 6
-        with pythonlibrary.connect(cluster.nodes[0], at=leader, timeout=HANG) as client:
-            client.create_log("a", index=True)
-        equal(leader.calls.count("CreateLog"), 2)
+    with leading(cluster, has_erasures=True) as leader, mock.patch.dict(versions.NEW_FIELDS, ZONES), \
+            pythonlibrary.connect(cluster.nodes[0], at=leader, timeout=HANG) as client:
+        leader.level, leader.early_lists = 12, 6
+        client.set_schedule("q", "nightly", cron="@daily", zone="UTC")
+        equal((leader.early_lists < 0, leader.calls.count("SetSchedule")), (True, 1))
 
 
 @check

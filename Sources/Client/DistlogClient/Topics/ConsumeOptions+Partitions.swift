@@ -30,19 +30,6 @@ extension ConsumeOptions {
     if case .offset = start { return }
     (logID, history) = (0, nil)
   }
-
-  /// Servers before 2.0 take a plain name in `logs` for partition 0. Theirs are the only batches that call it so.
-  func requireAllPartitions(in batch: RecordBatch) throws(DistlogError) {
-    let others: String = batch.log + "@"
-    guard batch.partitions > 1, LogName.isPlain(batch.log), logs.contains(batch.log),
-      !logs.contains(where: {
-        $0.hasPrefix(others) || $0.hasSuffix("*") && others.hasPrefix($0.dropLast())
-      })
-    else { return }
-    throw .badOptions(
-      "this server's version reads only partition 0 of \"\(batch.log)\": add \(others)* to the logs"
-    )
-  }
 }
 
 extension DistlogError {
@@ -54,10 +41,5 @@ extension DistlogError {
       .server, reason: .partitionNeeded,
       "\"\(topic)\" has \(count) partitions, each with offsets of its own: name one, from \(topic)@0 to \(topic)@\(count - 1)",
       metadata: ["log": topic, "partitions": "\(count)"])
-  }
-
-  /// The refusal that a server before 2.0 does not send: it answers for partition 0, and reports their number.
-  static func requireOnePartition(_ log: String, among count: UInt32) throws(DistlogError) {
-    if count > 1, LogName.isPlain(log) { throw .partitionNeeded(log, among: count) }
   }
 }

@@ -295,8 +295,6 @@ class Client(LogCalls, HistoryCalls, GroupCalls, QueueCalls, ScheduleCalls, Tran
             if error.reason == "CURSOR_NOT_FOUND":
                 return None
             raise
-        if not all_partitions:
-            topics.check_one_log(log, answer.partitions)
         return _cursor(answer)
 
     async def commit(self, name: str, next_offset: int, *, log: str | None = None, expected_revision: int | None = None,

@@ -85,8 +85,8 @@ class Cluster:
         self._refusal: DistlogError | None = None  # of the password, during the latest survey
         self._unready: DistlogError | None = None  # a NOT_READY since the latest list of the servers
         self._instance = ""  # tells apart copies that were restored with the same cluster id
-        self._level: int = 0  # the feature level, according to the server that was asked last; those of 1.5 name none
-        self._supported: weakref.WeakSet[Connection] = weakref.WeakSet()  # whose servers have 1.5 or later
+        self._level: int = 0  # the feature level, according to the server that was asked last
+        self._supported: weakref.WeakSet[Connection] = weakref.WeakSet()  # whose servers have 2.0 or later
         self._leader = ""  # empty: asked for before the next call
         self._last_leader = ""
         self._reader = ""
@@ -96,11 +96,6 @@ class Cluster:
 
     def close(self) -> None:
         self._channels.close()
-
-    @property
-    def has_new_fields(self) -> bool:
-        """Whether all servers know `versions.NEW_FIELDS`. False until one has answered."""
-        return self._level >= versions.LEVEL
 
     def log(self, name: str | None) -> str:
         """The log of a call: the one that it names, or else the client's."""

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any, TypedDict
 from .cluster import Cluster, is_temporary
 from .codes import StatusCode
 from .times import Seconds, seconds_of
-from .topics import check_one_log
 from .transactions import OpenTransaction, transaction_of
 from .types import DistlogError, Record, bytes_of, nanoseconds, record_of
 
@@ -162,8 +161,6 @@ class LogCalls:
                 if is_temporary(error):
                     raise
                 return ""
-            if method == "TruncateLog":
-                check_one_log(name, info.config.partitions)
             return str(info.instance_id)
 
         async def is_same() -> bool:

@@ -172,7 +172,7 @@ class Read:
             # The search may be long, so the stream makes it. With `keys` or `tags`, that sends signs of life meanwhile.
             request.log_id = (await locate(self.cluster, self.name, "earliest", self.log_id)).log_id
             request.MergeFrom(_ConsumeRequest(consistency=1, **start_fields(self.start)))
-            if self.key and self.cluster.has_new_fields:
+            if self.key:
                 request.keys.append(request.key_filter)
                 request.ClearField("key_filter")
         elif not isinstance(self.start, int):
@@ -222,10 +222,8 @@ def start_fields(start: Start) -> dict[str, Any]:
 async def locate(cluster: Cluster, log: str, start: Start, log_id: int = 0) -> Any:
     """The leader's response to a read from `start` that takes no records."""
     # A server that is cut off from the others knows an old end of the log.
-    response = await cluster.call("/log.v1.Log/Consume", log=log, log_id=log_id, stop="STOP_OFFSET", max_records=2,
-                                  consistency=int(start != "earliest"), stable_next=start == "latest", **start_fields(start))
-    topics.check_one_log(log, response.partitions)
-    return response
+    return await cluster.call("/log.v1.Log/Consume", log=log, log_id=log_id, stop="STOP_OFFSET", max_records=2,
+                              consistency=int(start != "earliest"), stable_next=start == "latest", **start_fields(start))
 
 
 async def locate_in_topic(cluster: Cluster, topic: str, start: Start, cursor: str = "") -> bytes:
@@ -253,8 +251,6 @@ async def follow(cluster: Cluster, request: Any) -> AsyncGenerator[Any, None]:
                     if not response.records and not response.ByteSize():  # the server still searches for the start
                         heard = time.monotonic()
                         continue
-                    if response.partitions > 1 and (topics.names_only(response.log, request.logs) or not is_of_several):
-                        topics.check_one_log(request.log or response.log, response.partitions)
                     if response.records:
                         unreadable.clear()
                         cluster.read_pace.took(min(time.monotonic() - asked, silence))

@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable
 from typing import Any, Literal, TypeVar, get_args
 
-from .codes import StatusCode
 from .types import DistlogError
 
 Partitioner = Literal["murmur2", "crc32"]
@@ -14,14 +13,6 @@ Partitioner = Literal["murmur2", "crc32"]
 
 NAME: str = r"[A-Za-z0-9._-]{1,249}"
 _Value = TypeVar("_Value")
-
-
-def check_one_log(log: str, partitions: int) -> None:
-    """Refuses the plain name of a topic as the servers do. Those of version 1.5 answer for partition 0 instead."""
-    if partitions > 1 and "@" not in log:
-        raise DistlogError(StatusCode.FAILED_PRECONDITION, "PARTITION_NEEDED",
-                           f'"{log}" has {partitions} partitions, each with its own offsets: name one, as in {log}@0',
-                           {"log": log, "partitions": str(partitions)})
 
 
 async def log_or_topic(call: Callable[[bool], Awaitable[_Value]], all_partitions: bool) -> _Value:
@@ -32,13 +23,6 @@ async def log_or_topic(call: Callable[[bool], Awaitable[_Value]], all_partitions
         if error.reason != "PARTITION_NEEDED":
             raise
     return await call(True)
-
-
-def names_only(log: str, names: Sequence[str]) -> bool:
-    """Whether a read of these names and prefixes has `log` by its plain name, and no other partition of it."""
-    others: str = f"{log}@"
-    return log in names and not any(name.startswith(others) or name.endswith("*") and others.startswith(name[:-1])
-                                    for name in names)
 
 
 def topic_of(name: str) -> str:

@@ -1,7 +1,7 @@
 """What the client asks of the servers' version.
 
-Servers before 1.5 would silently ignore parts of its requests, so it refuses them. Servers of 1.5 would ignore the fields of
-`NEW_FIELDS`. Once a cluster has feature level 11, all its servers know those. The client learns the level from the list of
+Servers before 2.0 would silently ignore parts of its requests, so it refuses them. Servers of 2.0 would ignore the fields of
+`NEW_FIELDS`. Once a cluster has feature level 12, all its servers know those. The client learns the level from the list of
 servers, so a call needs no further round trip unless it is about to be refused.
 """
 
@@ -13,24 +13,15 @@ from .codes import StatusCode
 from .messages import Message
 from .types import DistlogError
 
-LEVEL: int = 11
-FLOOR: int = 10  # a cluster of this level has no server before 1.5
+LEVEL: int = 12
+FLOOR: int = 11  # a cluster of this level has no server before 2.0
 # Servers before 2.0 tell their version only to callers with the right `cluster.read`. So the client calls this method, which
-# 1.5 has added, without naming a queue. Any answer but UNIMPLEMENTED shows that the server has the method.
-PROBE: str = "/log.v1.Queues/ListSchedules"
+# 2.0 has added, and which changes nothing. Any answer but UNIMPLEMENTED shows that the server has the method.
+PROBE: str = "/log.v1.Logs/ListErasures"
 # Only what users ask for belongs here. A field that the library sets by itself must be harmless to ignore.
 # The values are what users call the fields. The batches of a ProduceStream are not checked.
-NEW_FIELDS: dict[str, str] = {
-    "log.v1.LogConfig.index": "indexes",
-    "log.v1.ConsumeRequest.keys": "reads by keys",
-    "log.v1.ConsumeRequest.tags": "reads by tags",
-    "log.v1.ConsumeRequest.backward": "backward reads",
-    "log.v1.ConsumeRequest.limit": "reads with a limit",
-    "log.v1.ConsumeRequest.with_guard": "guards",
-    "log.v1.ProduceRequest.guards": "guards",
-    "log.v1.EraseRequest.log": "erasures",
-    "log.v1.EraseRequest.deleted": "erasures",
-}
+# A row looks like `"log.v1.LogConfig.index": "indexes"`.
+NEW_FIELDS: dict[str, str] = {}
 
 
 def new_field(message: Any) -> str | None:
@@ -46,10 +37,10 @@ def new_field(message: Any) -> str | None:
 
 
 def too_old(server: str) -> DistlogError:
-    return DistlogError(StatusCode.UNIMPLEMENTED, "UNIMPLEMENTED", f"{server} runs a version before 1.5, which this client "
+    return DistlogError(StatusCode.UNIMPLEMENTED, "UNIMPLEMENTED", f"{server} runs a version before 2.0, which this client "
                         "does not support: upgrade the servers first, or use a client of their version")
 
 
 def level_too_low(title: str) -> DistlogError:
     return DistlogError(StatusCode.FAILED_PRECONDITION, "FEATURE_LEVEL", f"the cluster needs feature level {LEVEL} for {title}: "
-                        "upgrade all servers to 2.0, then run `distlog-client cluster upgrade`")
+                        "upgrade all servers to 2.1, then run `distlog-client cluster upgrade`")

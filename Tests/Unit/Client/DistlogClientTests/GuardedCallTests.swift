@@ -9,14 +9,14 @@ import Testing
 @Suite struct GuardedCallTests {
   private let requests: Monitor<[ProduceRequest]> = Monitor([])
 
-  /// A leader with this feature level, which numbers its producers from 1.
-  private static func leader(level: UInt32 = 11) -> [RPCMethod] {
+  /// A leader that numbers its producers from 1.
+  private static func leader() -> [RPCMethod] {
     let producers: Monitor<UInt64> = Monitor(0)
     return [
       RPCMethod(path: LogMethod.getServers.path, shape: .unary) { _ in
         var (list, alone) = (GetServersResponse(), Server())
         alone.isLeader = true
-        (list.servers, list.featureLevel) = ([alone], level)
+        (list.servers, list.featureLevel) = ([alone], 11)
         return Ending(.ok, after: list.serialized())
       },
       RPCMethod(path: LogMethod.initProducer.path, shape: .unary) { _ in
@@ -107,26 +107,5 @@ import Testing
     #expect(history.guard.offset == 10)
     #expect(reads.read { $0.map(\.limit) } == [2, 1])
     #expect(reads.read { $0.map(\.start) } == [.earliest, .earliest])
-  }
-
-  @Test func `what a server of 1.5 would ignore is refused`() async throws {
-    try await ScriptedServer.with(Self.leader(level: 10)) { client in
-      #expect(await Self.write(with: client)?.reason == "FEATURE_LEVEL")
-      let append = Append([.init("v")], to: "log", guards: [.init(unchangedSince: 0)])
-      let error = await #expect(throws: DistlogError.self) { try await client.produceAll([append]) }
-      #expect(error?.reason == "FEATURE_LEVEL")
-      var all = [ConsumeOptions](repeating: ConsumeOptions(), count: 5)
-      all[0].keys = [[1]]
-      all[1].tags = [[1]]
-      all[2].isBackward = true
-      all[3].limit = 1
-      all[4].wantsGuard = true
-      for options in all {
-        let error = await #expect(throws: DistlogError.self) {
-          for try await _ in client.consume(options) {}
-        }
-        #expect(error?.reason == "FEATURE_LEVEL")
-      }
-    }
   }
 }

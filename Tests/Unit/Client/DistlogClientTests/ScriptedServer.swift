@@ -89,10 +89,10 @@ final class ScriptedServer: Sendable {
       Ending(.ok, after: InitProducerResponse(producerID: 1, producerEpoch: 0).serialized())
     }
     // By this method, clients tell a version that they support.
-    let listSchedules = RPCMethod(path: "/log.v1.Queues/ListSchedules", shape: .unary) { _ in
+    let listErasures = RPCMethod(path: LogMethod.listErasures.path, shape: .unary) { _ in
       Ending(.ok, after: [])
     }
-    let standard = [getServers, initProducer, listSchedules].filter { own in
+    let standard = [getServers, initProducer, listErasures].filter { own in
       !methods.contains { $0.path == own.path }
     }
     let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
