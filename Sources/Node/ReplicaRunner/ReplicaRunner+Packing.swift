@@ -72,7 +72,7 @@ extension ReplicaRunner {
     request.logID = "\(identity.logInstanceID)"
     request.index = indexes.lowerBound
     request.endIndex = indexes.upperBound + 1
-    (request.onlyLive, request.takesUnlinked) = (true, true)
+    request.onlyLive = true
     guard let address = await address(of: node),
       let answer = try? await questions.ask(
         .fetch, request.serialized(), at: address, timeout: .seconds(10))

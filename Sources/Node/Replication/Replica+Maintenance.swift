@@ -33,8 +33,7 @@ extension Replica {
     facts.admitsNextWrite = admitsNextWrite
     (facts.pressure, facts.allowance) = (ledger.pressure, ledger.last?.plan.margin)
     facts.retention = retention
-    facts.awaitsRetention = sharedRetention.awaitsReport(
-      among: latest.members, level: latest.featureLevel, at: now)
+    facts.awaitsRetention = sharedRetention.awaitsReport(among: latest.members)
     facts.bytesToRelease = facts.retention.retainsWhenFull ? 0 : space.bytesToRelease(at: now)
     if Mutant.holdsEndEarly.isOn { facts.bytesToRelease = 1 }
     if Mutant.holdsNeverEnd.isOn { facts.bytesToRelease = 0 }

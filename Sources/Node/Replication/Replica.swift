@@ -289,7 +289,7 @@ package final class Replica<D: Disk> {
     case .commit(let index): apply(through: index)
     case .roleChanged:
       upgrade.roleChanged()
-      sharedRetention.roleChanged(at: now)
+      sharedRetention.roleChanged()
       space.roleChanged(at: now)
       pace?.roleChanged()
       promotion.roleChanged()

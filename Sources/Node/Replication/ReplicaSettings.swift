@@ -66,19 +66,4 @@ package struct ReplicaSettings: Sendable {
     (own.offsetRetention, own.bucketKeep) = (offsetRetention, bucketKeep)
     return own
   }
-
-  /// As `SpaceReport.defaults`. It has the numbers that version 1.5 gets from the same configuration.
-  var retentionDigest: UInt32 {
-    let keepsAll: Bool =
-      maintenance.maxBytesForCursors == RetentionDefaults.standard.maxBytesForCursors
-    var numbers = LittleEndianWriter()
-    for number in [
-      log.retention.bytes, log.retention.age, maintenance.retainsForCursors ? 1 : 0,
-      keepsAll ? 1 << 30 : maintenance.maxBytesForCursors,
-      maintenance.retainsWhenFull ? 0 : 60_000_000_000,
-    ] {
-      numbers.add(number)
-    }
-    return CRC32C.checksum(numbers.bytes)
-  }
 }

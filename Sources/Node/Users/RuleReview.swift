@@ -60,13 +60,10 @@ struct RuleReview {
   // MARK: Refusals
 
   /// Throws if a new rule would be without effect.
-  /// - Parameter isUpgraded: whether all servers read the subject of a denial as a `LooseName`.
-  func check(_ changes: [AccessChange], isUpgraded: Bool) throws(OperationError) {
+  func check(_ changes: [AccessChange]) throws(OperationError) {
     for change in changes {
       for rule in change.granted {
-        let problem: String? =
-          flaw(of: rule, change.subject) ?? (isUpgraded ? nil : needsUpgrade(rule, change.subject))
-        if let problem { throw .invalid("rule", problem) }
+        if let problem = flaw(of: rule, change.subject) { throw .invalid("rule", problem) }
       }
     }
   }
@@ -88,17 +85,6 @@ struct RuleReview {
     else { return nil }
     return
       "no stored denial takes the action access from \(subject): remove \(rules.citation(of: line))"
-  }
-
-  private func needsUpgrade(_ rule: StoredRule, _ subject: String) -> String? {
-    guard rule.denies, !rules.isRole(subject) else { return nil }
-    let isCertificate: Bool = rule.action.hasPrefix(Grant.kafkaPrefix)
-    let problem: String? =
-      LooseName.flaw(of: subject).map { _ in "write each subject exactly" }
-      ?? (isCertificate ? nil : doubt(about: subject))
-    return problem.map {
-      "until the upgrade is finished, a denial applies only to its exact subject; \($0)"
-    }
   }
 
   // MARK: Warnings

@@ -61,8 +61,7 @@ package struct UserOperations: Sendable {
     guard bytes.count <= Self.maxBytes else {
       throw .invalid("rules", "one change may have up to \(Self.maxBytes >> 10) KiB: split it")
     }
-    try RuleReview(gate).check(
-      changes, isUpgraded: core.runner.logs.featureLevel >= FeatureLevel.version2)
+    try RuleReview(gate).check(changes)
     return try await core.dispatcher.anywhere(
       Self.forwardedMethod, bytes, making: AdministrativeChange.all(in: changes), by: caller,
       rights

@@ -51,10 +51,7 @@ extension Simulation {
     note(
       "n\(node + 1) requests \(start) of \(replica.committedEnd) records by \(replica.engine.options.retention)"
     )
-    // Below that level, a leader does not know the retention of a member that has been down since its election.
-    if !retentionsDiffer || replica.latest.featureLevel >= FeatureLevel.version2 {
-      checkAge(node, start)
-    }
+    checkAge(node, start)
     oracle.noteRequestedStart(start)
   }
 

@@ -1,4 +1,4 @@
-"""The queues and the schedule of chaos.py. They need feature level 10, so they begin after the upgrade."""
+"""The queues and the schedule of chaos.py. They begin after the upgrade."""
 
 import collections
 import concurrent.futures

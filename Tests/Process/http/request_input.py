@@ -5,7 +5,6 @@
 
 import json
 import sys
-import tarfile
 
 from harness import checks, servers
 from harness.checks import equal, true
@@ -13,7 +12,6 @@ from harness.clients import logclient, pythonlibrary, stubs, web
 from harness.clients.streams import JSON, Stream, has, offset
 from harness.clients.stubs import log_pb2 as pb
 from harness.kafka import kafkas
-from harness.storage import releasedfolders
 
 check = checks.Checks()
 TEXT = {"Content-Type": "text/plain"}
@@ -157,20 +155,6 @@ def a_queue_of_json_takes_only_json(cluster: kafkas.Cluster) -> None:
     for value, status in ("cGFpZA==", 400), ("e30=", 200):
         body = json.dumps({"queue": "jobs", "schedule": {"name": "daily", "cron": "@daily", "value": value}})
         equal(ask(cluster, "POST /log.v1.Queues/SetSchedule", body, CALL).status, status)
-
-
-@check
-def an_index_and_an_offset_beside_a_producer_wait_for_level_11(_: kafkas.Cluster) -> None:
-    """A leader of 1.5 would ignore them."""
-    with servers.Workspace() as workspace:
-        with tarfile.open(releasedfolders.FIXTURES / "level-10.tar.gz") as archive:
-            archive.extractall(workspace.path)
-        server, _ = releasedfolders.start_at_level(workspace, workspace.path / "data", 10)
-        stream = Stream(server, name="counted").having()
-        answer = web.ask(stream.port, "POST", "/v1/records/counted?expectedOffset=0", '{"value":"v"}', PRODUCER, stream.tls)
-        equal((answer.reason(), stream.get().body), ("FEATURE_LEVEL", b""))
-        answer = web.ask(stream.port, "PUT", "/v1/stream/new", None, {"Distlog-Index": "true"}, stream.tls)
-        equal(answer.reason(), "FEATURE_LEVEL")
 
 
 if __name__ == "__main__":

@@ -11,10 +11,10 @@ import sys
 from grpc import StatusCode as Code
 from harness import checks, servers
 from harness.bucket.restorepoints import offline
-from harness.checks import HANG, equal, within
+from harness.checks import equal, within
 from harness.clients.erasing import await_finish, erase, event, expect_on, open_erasures, secret, stored, write
 from harness.clients.logclient import Client
-from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.clients.stubs import log_pb2 as pb
 from harness.kafka import kafkas, rawkafka
 from harness.kafka.rawtransactions import Producer
 from harness.storage import releasedfolders
@@ -101,13 +101,11 @@ def backups_before_and_after_the_sweep_restore_to_the_same_records(workspace):
 
 
 @check
-def a_folder_of_the_last_release_is_swept_once_its_upgrade_is_finished(workspace):
-    level = releasedfolders.FLOOR
+def a_folder_of_the_last_release_is_swept(workspace):
+    level = releasedfolders.SCHEDULES
     releasedfolders.unpack(f"level-{level}", workspace.path)
     server, client = releasedfolders.start(workspace, "data", level)
     before = releasedfolders.content(server, client, level)
-    refused(lambda: erase(client, deleted=True, now=True), "FEATURE_LEVEL", Code.FAILED_PRECONDITION)
-    rpc.ClusterStub(client.channel).FinishUpgrade(pb.FinishUpgradeRequest(), timeout=HANG)
     erase(client, deleted=True, now=True)
     await_finish(client)
     after = releasedfolders.content(server, client, level)

@@ -6,7 +6,6 @@
 import functools
 import json
 import sys
-import tarfile
 
 from grpc import StatusCode as Code
 from harness import checks, servers
@@ -17,7 +16,6 @@ from harness.clients.readerprograms import running
 from harness.clients.stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
 from harness.clients.wholetopics import numbers, read
 from harness.kafka import kafkas
-from harness.storage import releasedfolders
 from harness.workers.groupcalls import Group, invalid
 
 check = checks.Checks()
@@ -247,19 +245,6 @@ def overlapping(client, topic):
     for number in range(2):
         client.produce_all(pb.ProduceRequest(log=f"{topic}@{number}", record={"timestamp_unix_nano": MIDNIGHT - number}))
     return {"start": pb.START_TIMESTAMP, "timestamp_unix_nano": MIDNIGHT}
-
-
-@check
-def positions_at_level_10_have_the_format_that_1_5_reads(*_):
-    with servers.Workspace() as workspace:
-        with tarfile.open(releasedfolders.FIXTURES / "level-10.tar.gz") as archive:
-            archive.extractall(workspace.path)
-        client = releasedfolders.start_at_level(workspace, workspace.path / "data", 10)[1]
-        overlapping(client, "mixed")
-        client.produce("mixed@1", b"later")
-        records, answers = client.in_order("mixed", max_records=1, start=pb.START_TIMESTAMP, start_timestamp_unix_nano=MIDNIGHT)
-        # The folder was restored, so the format follows a mark and the history.
-        equal((len(records), {answer.position[9] for answer in answers}), (2, {3}))
 
 
 @check

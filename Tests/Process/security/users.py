@@ -11,7 +11,7 @@ from harness import checks, clusters, testclock
 from harness.checks import HANG, equal, true
 from harness.clients import rawgrpc, web
 from harness.clients.logclient import Client, request
-from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.clients.stubs import log_pb2 as pb
 from harness.security import passwords
 from harness.security.passwords import Administrator, User, reason, rule
 from harness.storage import releasedfolders
@@ -146,13 +146,11 @@ def a_certificate_with_the_name_of_a_user_gets_none_of_its_rights(cluster):
 
 
 @check
-def a_denial_needs_its_exact_subject_until_the_upgrade_is_finished(cluster):
+def a_denial_applies_to_each_subject_that_it_means_in_the_folder_of_an_earlier_release(cluster):
     releasedfolders.unpack("level-10", cluster.workspace.path / "released")
-    server, client = releasedfolders.start_at_level(cluster.workspace, "released/data", 10)
+    server, _ = releasedfolders.start(cluster.workspace, "released/data", 10)
     admin, denials = Administrator(server), [rule(name, "read", "default", True) for name in ("bob", "User:bob", "b*")]
     admin.create("bob", read="*")
-    equal([reason(lambda one=one: admin.grant(one)) for one in denials], ["INVALID_ARGUMENT"] * 3)
-    rpc.ClusterStub(client.channel).FinishUpgrade(pb.FinishUpgradeRequest(), timeout=HANG)
     equal(admin.grant(*denials).granted, 3)
     equal(reason(lambda: User(server, "bob").read("default")), "ACL_DENIED")
     server.kill()

@@ -9,8 +9,6 @@ package struct FetchRequest: TableDrivenMessage {
   package var endIndex: UInt64 = 0
   /// Whether to return only the live records of the entries, as a pack has them.
   package var onlyLive = false
-  /// Whether the requester knows `FetchResponse.isUnlinked`. Version 1.5 refuses such pieces to others.
-  package var takesUnlinked: Bool = false
 
   package init() {}
 
@@ -21,7 +19,6 @@ package struct FetchRequest: TableDrivenMessage {
     .uint64(3, "index", \.index),
     .uint64(4, "end_index", \.endIndex),
     .bool(5, "only_live", \.onlyLive),
-    .bool(6, "takes_unlinked", \.takesUnlinked),
   ]
 }
 

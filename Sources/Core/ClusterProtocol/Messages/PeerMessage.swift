@@ -43,7 +43,6 @@ package struct PeerMessage: ProtobufMessage {
   package var spaceWindow: UInt64 = 0
   package var isExhausted = false
   package var isBlocked = false
-  package var retentionDefaults: UInt32 = 0
   /// As in `AppendResponse`.
   package var waivesNotice: Bool = false
   /// Only in heartbeat responses: `Fitness.bits` of the sender.
@@ -69,7 +68,7 @@ package struct PeerMessage: ProtobufMessage {
     FieldDescription(23, "clock_uncertainty", .uint64),
     FieldDescription(24, "record_room", .uint64), FieldDescription(25, "command_room", .uint64),
     FieldDescription(26, "space_window", .uint64), FieldDescription(27, "is_exhausted", .bool),
-    FieldDescription(28, "retention_defaults", .uint32), FieldDescription(29, "is_blocked", .bool),
+    FieldDescription(29, "is_blocked", .bool),
     FieldDescription(30, "waives_notice", .bool), FieldDescription(31, "conditions", .uint32),
     FieldDescription(32, "retention", .message, of: "raft.v1.RetentionDefaults"),
   ]
@@ -107,7 +106,6 @@ package struct PeerMessage: ProtobufMessage {
       case .varint(25): commandRoom = try reader.varint()
       case .varint(26): spaceWindow = try reader.varint()
       case .varint(27): isExhausted = try reader.bool()
-      case .varint(28): retentionDefaults = try reader.uint32()
       case .varint(29): isBlocked = try reader.bool()
       case .varint(30): waivesNotice = try reader.bool()
       case .varint(31): conditions = try reader.uint32()
@@ -142,7 +140,6 @@ package struct PeerMessage: ProtobufMessage {
     writer.varint(25, commandRoom)
     writer.varint(26, spaceWindow)
     writer.bool(27, isExhausted)
-    writer.varint(28, retentionDefaults)
     writer.bool(29, isBlocked)
     writer.bool(30, waivesNotice)
     writer.varint(31, conditions)

@@ -17,8 +17,8 @@ package struct ReserveSizes: Sendable, Equatable {
   package var total: UInt64 { others.reduce(entries, +) }
 }
 
-/// The names of the reserve's files. Version 1.5 adopts all files with `prefix`, and this version all that begin with `reserve`.
-/// So a full disk keeps its reserve through an upgrade, and on the way back.
+/// The names of the reserve's files. A server adopts all files that begin with `reserve`, whichever version has named them.
+/// So a full disk keeps its reserve through an upgrade.
 package enum ReserveName {
   private static let prefix: String = "reserve-freed-"
   private static let suffix: String = ".zeros"

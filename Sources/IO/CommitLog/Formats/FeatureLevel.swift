@@ -12,10 +12,10 @@
 /// entries, or maintains the files of a server that has not applied the floor yet.
 package enum FeatureLevel {
   /// The level of this version. Versions before 0.5 have level 0.
-  package static let current: UInt32 = 11
+  package static let current: UInt32 = 12
   /// The level of `floorVersion`, the previous release.
-  package static let floor: UInt32 = 10
-  package static let floorVersion: String = "1.5"
+  package static let floor: UInt32 = 11
+  package static let floorVersion: String = "2.0"
   /// The level from which servers pack old segments, and fetch packed records from each other.
   package static let packs: UInt32 = 5
   /// The level from which checkpoints record deletions, and positions record which of them a consumer knows.
@@ -40,6 +40,6 @@ package enum FeatureLevel {
   package static let retentionGraces: UInt32 = 8
   /// The level from which history goes to a bucket.
   package static let bucket: UInt32 = 7
-  /// The level of all formats that version 2.0 brings.
+  /// The level of all formats that version 2.0 has brought.
   package static let version2: UInt32 = 11
 }

@@ -40,9 +40,6 @@ struct QueueWrite {
     isDiskFull = host.answer(to: SpaceRequest(.add)) == .no
   }
 
-  /// Whether all servers store a schedule's creator, and its fields from `setAt` on.
-  var storesWholeSchedules: Bool { host.latest.featureLevel >= FeatureLevel.version2 }
-
   /// A number that no receipt of an earlier write has, in any history.
   var newReceipt: UInt64 { histories.number(of: builder.nextIndex) }
 

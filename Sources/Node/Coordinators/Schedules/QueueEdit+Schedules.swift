@@ -76,7 +76,7 @@ extension QueueEdit {
       case .active: break
       case .inactive:
         try addJob(of: &schedule, at: time / Self.second, to: &jobs, &write)
-        storeProgress(of: schedule, write)
+        storeProgress(of: schedule)
       }
       append(jobs, &write)
       return [status(of: schedule, hasChanged: !jobs.isEmpty)]
@@ -100,7 +100,7 @@ extension QueueEdit {
     var new: QueueSchedule = old ?? QueueSchedule()
     new.name = name
     new.definition = definition
-    new.definition?.creator = old?.creator ?? (write.storesWholeSchedules ? definition.creator : "")
+    new.definition?.creator = old?.creator ?? definition.creator
     let hasSameTimes: Bool =
       before.cron == definition.cron && before.zone == definition.zone
       && before.everySeconds == definition.everySeconds
@@ -151,7 +151,7 @@ extension QueueEdit {
     write.totals.schedules += old == nil ? 1 : new.deletes ? -1 : 0
     write.scheduleCreators.add(new.weight - (old?.weight ?? 0), to: (old ?? new).creator)
     queue.timetable.store(new, at: now)
-    store(write.storesWholeSchedules ? new : new.forOlderServers)
+    store(new)
   }
 
   private func status(
@@ -192,7 +192,7 @@ extension QueueEdit {
       queue.index.remove(retry)
       remove(retry.job)
       schedule.added = old.added
-      storeProgress(of: schedule, write)
+      storeProgress(of: schedule)
       if isLarge { append(exchange(&jobs, with: []), &write) }
     }
     append(jobs, &write)
@@ -235,7 +235,7 @@ extension QueueEdit {
       let since: UInt64 = Mutant.schedulesCatchUp.isOn ? next : max(next, present)
       queue.timetable.move(&schedule, to: since, at: now)
     }
-    storeProgress(of: schedule, write)
+    storeProgress(of: schedule)
     return true
   }
 
@@ -293,11 +293,11 @@ extension QueueEdit {
     }
   }
 
-  private mutating func storeProgress(of schedule: QueueSchedule, _ write: QueueWrite) {
+  private mutating func storeProgress(of schedule: QueueSchedule) {
     queue.timetable.store(schedule, at: now)
     var progress: QueueSchedule = schedule
     progress.definition = nil
-    store(write.storesWholeSchedules ? progress : progress.forOlderServers)
+    store(progress)
   }
 
   /// Ends the entry, so that the builder knows the jobs' offsets.
@@ -307,18 +307,6 @@ extension QueueEdit {
     outputs.add(jobs, log: log.name)
     add(outputs.requests, from: outputs)
     flush(to: &write.builder)
-  }
-}
-
-extension QueueSchedule {
-  /// Without the fields that need `FeatureLevel.version2`. Until then, only this leader knows them.
-  fileprivate var forOlderServers: QueueSchedule {
-    var older: QueueSchedule = self
-    older.setAt = []
-    older.localSince = 0
-    older.lastTime = 0
-    older.isLastOutdated = false
-    return older
   }
 }
 

@@ -22,7 +22,6 @@ package final class Appender: @unchecked Sendable {
   private let core: LogServiceCore
   private let runner: any ReplicaAccess
   private let validator: RequestValidator
-  private let barrier: ReadBarrier
   /// The last valid name of a named log in a produce request.
   private var lastLog: String?
   /// Produce requests received in this iteration of the event loop.
@@ -42,10 +41,9 @@ package final class Appender: @unchecked Sendable {
   /// reference counting slower.
   weak var loop: ServiceLoop?
 
-  init(_ eventLoop: any EventLoop, _ core: LogServiceCore, _ barrier: ReadBarrier) {
+  init(_ eventLoop: any EventLoop, _ core: LogServiceCore) {
     self.eventLoop = eventLoop
     self.core = core
-    self.barrier = barrier
     runner = core.runner
     validator = core.validator
     tracer = core.tracer.map(AppendTracer.init)
@@ -179,25 +177,13 @@ package final class Appender: @unchecked Sendable {
     as producer: StreamProducer? = nil, by subject: String,
     span: Span? = nil, _ done: @escaping (Result<UInt64, OperationError>) -> Void
   ) {
-    func append() {
-      do throws(OperationError) {
-        let caller = SingleAppend(subject, isIdempotent: producer != nil, done)
-        try add(records, to: name, as: producer, for: caller, span) { _ in
-          AppendBatch.Condition(expectedOffset: expectedOffset)
-        }
-      } catch {
-        done(.failure(error))
+    do throws(OperationError) {
+      let caller = SingleAppend(subject, isIdempotent: producer != nil, done)
+      try add(records, to: name, as: producer, for: caller, span) { _ in
+        AppendBatch.Condition(expectedOffset: expectedOffset)
       }
-    }
-    // A leader of an earlier version would ignore the offset.
-    let level: UInt32 = FeatureLevel.version2
-    guard producer != nil, expectedOffset != nil, runner.logs.featureLevel < level else {
-      return append()
-    }
-    // Clients do not retry after `FEATURE_LEVEL`, and the entry that raises the level may be on its way.
-    barrier.catchUp { [core] refusal in
-      guard core.runner.logs.featureLevel < level else { return append() }
-      done(.failure(refusal ?? core.needsLevel(level, for: "producers with expectedOffset")))
+    } catch {
+      done(.failure(error))
     }
   }
 

@@ -28,18 +28,7 @@ final class GuardedAppend: TailWaiter {
     (self.batch, self.subject, self.loop) = (batch, subject, loop)
   }
 
-  func start() {
-    let state: CommittedLogs = loop.core.runner.logs
-    guard state.featureLevel < FeatureLevel.version2,
-      let guarded = batch.atomicRequests.first(where: { $0.check?.hasGuards == true })
-    else { return search(in: state) }
-    let log: String = guarded.log ?? LogName.default
-    // A leader of an earlier version would ignore the guards.
-    loop.catchUp { [self] refusal in
-      if loop.core.runner.logs.featureLevel >= FeatureLevel.version2 { return search() }
-      fail(refusal == nil ? .guarded(GuardRefusal(.notIndexed, of: log)) : .noLeader)
-    }
-  }
+  func start() { search() }
 
   /// Handles the batch's return. Returns false if that has the write's outcome.
   func goesOn() -> Bool {
@@ -54,9 +43,8 @@ final class GuardedAppend: TailWaiter {
   private static let lagging: LogFailure = .unsearched(
     "this server's index has not reached the end of the log")
 
-  private func search() { search(in: loop.core.runner.logs) }
-
-  private func search(in state: CommittedLogs) {
+  private func search() {
+    let state: CommittedLogs = loop.core.runner.logs
     let search: VerdictSearch = VerdictSearch(
       batch, in: state.named, history: state.histories.current, entry: state.index)
     proceed(after: Self.step(search, loop.core.indexes, loop.logReader, .memory), in: state)

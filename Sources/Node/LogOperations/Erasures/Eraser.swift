@@ -58,7 +58,6 @@ struct Eraser {
 
   mutating func run() async throws(OperationError) -> EraseResponse {
     try call.requireLeader()
-    try await core.requireLevel(FeatureLevel.version2, for: "erasures")
     guard await core.runner.linearizableEnd() != nil else { throw OperationError(.noLeader) }
     if !offsets.isEmpty { try await checkOffsets() }
     var found: [Finding] = try await search()

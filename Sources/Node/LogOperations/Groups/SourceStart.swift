@@ -47,10 +47,6 @@ extension SourceStart {
         "over \(GroupSource.maxStartOffsets) logs have older records after the first one of this time: choose an earlier time"
       )
     }
-    if !found.offsets.isEmpty {
-      try await changes.core.requireLevel(
-        FeatureLevel.version2, for: "starts at a time in logs whose timestamps overlap")
-    }
     self.init(position: max(found.position, start.offset), offsets: found.offsets, asOf: found.asOf)
   }
 }

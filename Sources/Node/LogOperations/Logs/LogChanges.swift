@@ -37,7 +37,7 @@ extension MethodCall {
       throw .invalid("name", "the name \"\(name)\" is reserved")
     }
     var settings = try (request.config ?? LogConfig()).settings(isNew: true, now: core.clock())
-    try await request.config?.check(for: name, core)
+    try request.config?.check(for: name)
     if settings.keepBatches == 0 { settings.keepBatches = 1 }
     return try await core.describe(
       name, after: .create(settings, ifNotExists: request.ifNotExists), by: rights)
@@ -58,7 +58,7 @@ extension MethodCall {
     if settings.partitions > 0, LogName.isPermanent(name) {
       throw OperationError(.log(.partitions(LogName.default, .plainLog)))
     }
-    try await request.config?.check(for: name, core)
+    try request.config?.check(for: name)
     return try await core.describe(name, after: .update(settings), by: rights)
   }
 
@@ -92,12 +92,9 @@ extension MethodCall {
 }
 
 extension LogConfig {
-  /// Throws unless this log, and all servers, can have the plain settings of a request.
-  fileprivate func check(for name: String, _ core: LogServiceCore) async throws(OperationError) {
-    guard LogName.isPermanent(LogName.meant(by: name)) else {
-      if index == .on { try await core.requireLevel(FeatureLevel.version2, for: "indexes") }
-      return
-    }
+  /// Throws unless this log can have the plain settings of a request.
+  fileprivate func check(for name: String) throws(OperationError) {
+    guard LogName.isPermanent(LogName.meant(by: name)) else { return }
     guard index != .on else { throw .permanentLog(field: "config.index", cannot: "have an index") }
     guard !setsCompaction else { throw OperationError(.log(.defaultNotCompacted)) }
     guard keepBatches != .on else {

@@ -80,14 +80,11 @@ struct PositionTokens {
 
   private let instance: UInt64
   private let histories: Histories
-  /// A server of 1.5 refuses format 4. Without it, a resumed read also gets the records from before its time.
-  private let keepsTimeStart: Bool
 
   /// The positions must not depend on entries that are applied later.
   init(_ runner: any ReplicaAccess, topic: String?) {
     instance = runner.identity.history ^ OrderPosition.mark(of: topic)
     histories = runner.histories
-    keepsTimeStart = runner.log.engine.featureLevel >= FeatureLevel.version2
   }
 
   func withToken<Value>(of position: OrderPosition, _ body: (UnsafeRawBufferPointer) -> Value)
@@ -112,7 +109,7 @@ struct PositionTokens {
     }
     let checkedFrom: Int = end
     let timeStart: TimeStart? = position.timeStart.flatMap {
-      position.index <= $0.lastEntry && keepsTimeStart ? $0 : nil
+      position.index <= $0.lastEntry ? $0 : nil
     }
     add(UInt8(timeStart != nil ? 4 : 3))
     add(instance)

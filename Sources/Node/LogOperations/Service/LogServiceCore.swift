@@ -103,11 +103,8 @@ package final class LogServiceCore: Sendable {
   func requireLevel(_ level: UInt32, for what: String) async throws(OperationError) {
     guard runner.logs.featureLevel < level else { return }
     try await runner.catchUp()
-    if runner.logs.featureLevel < level { throw needsLevel(level, for: what) }
-  }
-
-  package func needsLevel(_ need: UInt32, for what: String) -> OperationError {
-    .featureLevel(need: need, have: runner.status.featureLevel, for: what)
+    guard runner.logs.featureLevel < level else { return }
+    throw .featureLevel(need: level, have: runner.status.featureLevel, for: what)
   }
 
   // MARK: - Descriptions

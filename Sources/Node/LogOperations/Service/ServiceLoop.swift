@@ -40,7 +40,7 @@ package final class ServiceLoop: @unchecked Sendable {
     logWaiters = LogWaiters(eventLoop, core.runner)
     barrier = ReadBarrier(eventLoop, core.runner)
     answers = AnswerBarrier(eventLoop, core.runner)
-    appender = Appender(eventLoop, core, barrier)
+    appender = Appender(eventLoop, core)
     logReader = LogReader(log: core.runner.log, reach: .disk)
     reader = RunBatcher(logReader)
     appender.loop = self

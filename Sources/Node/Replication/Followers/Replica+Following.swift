@@ -79,9 +79,7 @@ extension Replica {
     if let report = packet.space { note(report, from: node) }
     guard packet.message.isHeartbeatResponse else { return }
     upgrade.heard(level: packet.featureLevel, from: node)
-    if core.role == .leader {
-      sharedRetention.heard(packet.space, level: packet.featureLevel, from: node)
-    }
+    if core.role == .leader { sharedRetention.heard(packet.space, from: node) }
   }
 
   /// Writes the received frames from entry `first` on, unchanged.

@@ -26,9 +26,7 @@ extension Replica {
     {
       throw .diskFull
     }
-    if latest.featureLevel >= FeatureLevel.version2 {
-      entry.members = sharedRetention.storing(in: entry.members, after: latest.members)
-    }
+    entry.members = sharedRetention.storing(in: entry.members, after: latest.members)
     do throws(RaftRefusal) {
       try core.check(change: entry.membership)
     } catch {
@@ -81,8 +79,7 @@ extension Replica {
   func storeRetention() {
     guard core.role == .leader, case let members = latest.members else { return }
     sharedRetention.compare(members)
-    guard members.count > 1, latest.featureLevel >= FeatureLevel.version2,
-      sharedRetention.storing(in: members, after: members) != members
+    guard members.count > 1, sharedRetention.storing(in: members, after: members) != members
     else { return }
     // If the change is not possible now, a later tick retries it.
     try? changeMembers(.set(members))

@@ -4,39 +4,31 @@ import Raft
 
 /// Finds the `RetentionDefaults` that apply to the cluster: for each setting, the longest of all members (rule 62).
 ///
-/// 1. Each server reports its own in its heartbeat responses. One of version 1.5 reports only a digest. If that differs from
-///    this server's, its settings count as the standard ones, which delete no record.
-/// 2. From `FeatureLevel.version2` on, the leader stores the reports in the list of members. So followers know them, and so
-///    does a later leader while the member is down. Standard settings are stored as none.
+/// 1. Each server reports its own in its heartbeat responses.
+/// 2. The leader stores the reports in the list of members. So followers know them, and so does a later leader while the
+///    member is down. Standard settings are stored as none.
 /// 3. A member that has neither reported nor stored any counts as standard, unless the list has none at all and the known
-///    members agree. That is so in a new cluster, and below that level. The leader then deletes nothing until it has stored
-///    the list, or, below the level, until the member has had `reportTime` to answer.
+///    members agree. That is so in a new cluster, and in one that a version before 2.0 has left. The leader then deletes
+///    nothing until it has stored the list.
 struct SharedRetention {
-  /// In nanoseconds.
-  private static let reportTime: UInt64 = 5_000_000_000
-
   /// On the leader, as of the last `compare`: the names of the members with other settings.
   private(set) var others: [String] = []
   private let id: NodeID
   private let own: RetentionDefaults
-  private let digest: UInt32
   private let standard: RetentionDefaults
-  /// Received since `roleBegan`. Only a leader gets any.
+  /// Received since this server's role changed. Only a leader gets any.
   private var reports: [NodeID: RetentionDefaults] = [:]
-  private var roleBegan: Instant = .zero
 
   init(of id: NodeID, _ settings: ReplicaSettings) {
-    (self.id, own, digest) = (id, settings.retention, settings.retentionDigest)
+    self.id = id
+    own = settings.retention
     standard = settings.standardRetention
   }
 
-  mutating func roleChanged(at now: Instant) { (others, reports, roleBegan) = ([], [:], now) }
+  mutating func roleChanged() { (others, reports) = ([], [:]) }
 
-  /// - Parameter level: the highest feature level that the sender supports.
-  mutating func heard(_ report: SpaceReport?, level: UInt32, from node: NodeID) {
-    let isOld: Bool = level < FeatureLevel.version2
-    reports[node] =
-      report?.retention.first ?? (isOld && report?.defaults ?? digest == digest ? own : standard)
+  mutating func heard(_ report: SpaceReport?, from node: NodeID) {
+    reports[node] = report?.retention.first ?? standard
   }
 
   func inForce(among members: [Member]) -> RetentionDefaults {
@@ -46,10 +38,8 @@ struct SharedRetention {
   }
 
   /// Whether the leader must not delete yet, because a member that it has not heard from may keep more.
-  func awaitsReport(among members: [Member], level: UInt32, at now: Instant) -> Bool {
-    guard level >= FeatureLevel.version2 || now.since(roleBegan) < Self.reportTime,
-      settings(of: members).contains(nil)
-    else { return false }
+  func awaitsReport(among members: [Member]) -> Bool {
+    guard settings(of: members).contains(nil) else { return false }
     let present: RetentionDefaults = inForce(among: members)
     return present.longest(standard) != present
   }

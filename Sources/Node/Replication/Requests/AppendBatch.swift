@@ -274,7 +274,7 @@ package final class AppendBatch: @unchecked Sendable {
   }
 
   /// Completes the current request as one of the Durable Streams protocol, which may have no records.
-  /// - Parameter condition: its producer does not count, and its offset only from `FeatureLevel.version2` on.
+  /// - Parameter condition: its producer does not count.
   package func keep(
     _ stream: StreamWrite, bytes: Int, log: String, condition: Condition = Condition(),
     for caller: any AppendCaller

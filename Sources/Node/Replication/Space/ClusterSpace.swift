@@ -8,8 +8,6 @@ package struct SpaceReport: Sendable, Equatable {
   var window: UInt64
   /// Whether the disk is full or nearly so, and cleaning finds nothing more to free.
   var isExhausted: Bool
-  /// A digest of the configured defaults of retention, by which version 1.5 compares them.
-  var defaults: UInt32
   /// Whether not even a deletion fits, or the snapshot that has to come before it.
   var isBlocked = false
   /// The sender's, unless they are the standard ones. The array is a box, which keeps packets small.
@@ -22,17 +20,14 @@ extension SpaceReport {
     guard message.spaceWindow > 0 else { return nil }
     self.init(
       room: Room(records: message.recordRoom, commands: message.commandRoom),
-      window: message.spaceWindow,
-      isExhausted: message.isExhausted, defaults: message.retentionDefaults,
+      window: message.spaceWindow, isExhausted: message.isExhausted,
       isBlocked: message.isBlocked, retention: message.retention.map { [$0] } ?? [])
   }
 
   package func write(to message: inout PeerMessage) {
     (message.recordRoom, message.commandRoom) = (room.records, room.commands)
     (message.isBlocked, message.retention) = (isBlocked, retention.first)
-    (message.spaceWindow, message.isExhausted, message.retentionDefaults) = (
-      window, isExhausted, defaults
-    )
+    (message.spaceWindow, message.isExhausted) = (window, isExhausted)
   }
 }
 

@@ -32,7 +32,6 @@ final class SpaceControl {
   private var lastCleaning: Instant = .zero
   /// Whether free space was near its limit at the end of the last turn.
   var wasScarce: Bool = false
-  private let defaults: UInt32
   /// As in `SpaceReport`.
   private let retention: [RetentionDefaults]
   /// The longest election timeout, in nanoseconds.
@@ -40,7 +39,6 @@ final class SpaceControl {
   private let segmentBytes: UInt64
 
   init(_ settings: ReplicaSettings) {
-    defaults = settings.retentionDigest
     retention = settings.retention == settings.standardRetention ? [] : [settings.retention]
     timeout = settings.raft.electionTimeout.upperBound
     segmentBytes = UInt64(settings.log.segmentBytes)
@@ -49,7 +47,7 @@ final class SpaceControl {
   func report(isBlocked: Bool, isExhausted: Bool) -> SpaceReport {
     SpaceReport(
       room: isBlocked ? .nothing : ledger.room, window: ledger.ownWindow, isExhausted: isExhausted,
-      defaults: defaults, isBlocked: isBlocked, retention: retention)
+      isBlocked: isBlocked, retention: retention)
   }
 
   // MARK: The other servers

@@ -55,9 +55,8 @@ extension Replica {
   }
 
   private func doubt(by watch: inout StampWatch, at now: Instant) -> UInt64 {
-    let wanted: UInt64 = watch.doubt(
+    watch.doubt(
       after: latest.doubtedUntil, time: time(at: now), uncertainty: clock.uncertaintyOfStamps,
       at: now)
-    return latest.featureLevel >= FeatureLevel.version2 ? wanted : 0
   }
 }

@@ -16,8 +16,8 @@ from harness.storage import (
 
 FIXTURES = servers.REPOSITORY / "Tests/Fixtures/released"
 # The feature levels that brought them.
-CURSORS, NAMED_LOGS, STREAMS, PACKS, GROUPS, TRANSACTIONS, USERS, QUEUES, SCHEDULES = range(2, 11)
-FLOOR = SCHEDULES  # to which a server raises any lower level
+CURSORS, NAMED_LOGS, STREAMS, PACKS, GROUPS, TRANSACTIONS, USERS, QUEUES, SCHEDULES, ERASURES = range(2, 12)
+FLOOR = ERASURES  # to which a server raises any lower level
 # What each level adds to the folder of the one before.
 ADDITIONS = {TRANSACTIONS: level_7, USERS: level_8, QUEUES: level_9, SCHEDULES: level_10}
 
