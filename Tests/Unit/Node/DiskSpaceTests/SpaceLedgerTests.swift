@@ -69,7 +69,7 @@ private struct Disks {
     let (voters, appended) = ([1, 2, 3].map { NodeID(low: $0) }, ledgers[0].appended)
     for server in 1...2 {
       let report = SpaceReport(
-        room: ledgers[server].room, window: plan.window, isExhausted: false, defaults: 0)
+        room: ledgers[server].room, window: plan.window, isExhausted: false)
       ledgers[0].cluster.heard(report, from: voters[server], appended: appended, at: .zero)
     }
     ledgers[0].cluster.update(

@@ -24,14 +24,13 @@ import Testing
     return settings
   }
 
-  /// After reports of these ages from n2 and n3. Below the current level, they are those of version 1.5.
-  private func view(_ ages: [UInt64], level: UInt32 = FeatureLevel.current) -> SharedRetention {
+  /// After reports of these ages from n2 and n3.
+  private func view(_ ages: [UInt64]) -> SharedRetention {
     var view = SharedRetention(of: members[0].id, settings)
     for (member, age) in zip(members.dropFirst(), ages) {
-      var report = SpaceControl(Self.settings(age: age)).report(
+      let report = SpaceControl(Self.settings(age: age)).report(
         isBlocked: false, isExhausted: false)
-      if level < FeatureLevel.version2 { report.retention = [] }
-      view.heard(report, level: level, from: member.id)
+      view.heard(report, from: member.id)
     }
     return view
   }
@@ -47,19 +46,11 @@ import Testing
     #expect(first.longest(second) == expected && second.longest(first) == expected)
   }
 
-  @Test func `a server of version 1.5 with other settings stops the servers' retention`() {
-    let ages = [[Self.second, Self.second], [Self.second, 1]].map {
-      view($0, level: 10).inForce(among: members).age
-    }
-    #expect(ages == [Self.second, 0])
-  }
-
-  @Test func `an unknown member stops it only while the others differ, or for five seconds`() {
+  @Test func `an unknown member stops retention while the others differ, or until it reports`() {
     #expect(view([2 * Self.second]).inForce(among: members).age == 0)
-    let agreed = view([Self.second], level: 10)
-    #expect(agreed.inForce(among: members).age == Self.second)
-    let waits = [4, 5].map {
-      agreed.awaitsReport(among: members, level: 10, at: .zero + $0 * Self.second)
+    #expect(view([Self.second]).inForce(among: members).age == Self.second)
+    let waits = [[Self.second], [Self.second, Self.second]].map {
+      view($0).awaitsReport(among: members)
     }
     #expect(waits == [true, false])
   }

@@ -14,8 +14,7 @@ import Testing
     let space = SpaceControl(ReplicaSettings())
     for (number, bytes) in zip(UInt64(2)..., rooms) {
       let report = SpaceReport(
-        room: Room(records: bytes, commands: bytes), window: 100, isExhausted: bytes == 0,
-        defaults: 0)
+        room: Room(records: bytes, commands: bytes), window: 100, isExhausted: bytes == 0)
       space.heard(report, from: node(number), uncommitted: 0, at: .zero)
     }
     space.update(Membership(voters: [1, 2, 3].map(node)), isExhausted: false, at: .zero)
