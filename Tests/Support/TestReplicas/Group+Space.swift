@@ -10,6 +10,9 @@ package import Replication
 
 /// Finite disks, and the clients that fill them.
 extension Group {
+  /// No request waits so long for space.
+  static let longestWaitMs: UInt64 = SpaceLedger.patience / 1_000_000 + 500
+
   /// A group of the current feature level with the logs "kept" and "gone".
   package static func withLogs(_ count: Int, level: UInt32 = FeatureLevel.current) throws -> (
     Group, leader: Int
@@ -38,11 +41,23 @@ extension Group {
     self[number].prepareSpace()
   }
 
+  /// Limits all disks, and waits until the leader has heard of it.
+  package func limitAll(room: Int) {
+    for number in 1...disks.count { limit(number, room: room) }
+    run(milliseconds: 200)
+  }
+
   /// Lets so much time pass that commits stop waiting for space.
-  package func losePatience() { run(milliseconds: SpaceLedger.patience / 1_000_000 + 500) }
+  package func losePatience() { run(milliseconds: Self.longestWaitMs) }
 
   /// Lets another program take the last byte, and all that becomes free.
   package func besiege(_ number: Int) { disks[number - 1].volume?.appetite = .max }
+
+  /// Lets another program take all but `bytes` of a limited disk, once.
+  package func takeSpace(_ number: Int, leaving bytes: Int = 0) {
+    let disk: SimulatedDisk = disks[number - 1]
+    disk.volume?.foreign = (disk.volume?.size ?? 0) - disk.used - bytes
+  }
 
   /// Runs retention and packing on all servers.
   package func maintain(rounds: Int = 4) throws {
@@ -67,6 +82,44 @@ extension Group {
     carryOut(leader, self[leader].append(batch, at: now))
     run(milliseconds: 10)
     return offsets(logs[0], on: leader).upperBound > before
+  }
+
+  /// Appends a record as `append` does, but waits for its outcome. Returns false if it is refused for a full disk.
+  package func accepts(_ log: String?, bytes: Int = 1_000) throws -> Bool {
+    let leader: Int = try #require(leader)
+    let value: UInt8 = UInt8(truncatingIfNeeded: offsets(log, on: leader).upperBound)
+    let call: NotingCall = propose(leader, Array(repeating: value, count: bytes), to: log)
+    run(milliseconds: Self.longestWaitMs) { !call.outcomes.isEmpty }
+    switch call.outcomes.first {
+    case .appended?: return true
+    case .failed(.diskFull)?: return false
+    case let other:
+      Issue.record("a record is neither stored nor refused: \(String(describing: other))")
+      return false
+    }
+  }
+
+  /// Repeats `write` until it returns false, also after the servers have had time to clean. Needs `runsRetention`.
+  package func fill(by write: () throws -> Bool) throws {
+    var count: Int = 0
+    repeat {
+      while try write() {
+        count += 1
+        try #require(count < 1_000, "the disks do not fill")
+      }
+      run(milliseconds: 2_000)
+    } while try write()
+  }
+
+  package func fill(_ log: String?) throws { try fill { try accepts(log) } }
+
+  /// Whether records are stored again within five seconds. Needs `runsRetention`.
+  package func resumesWrites() throws -> Bool {
+    for _ in 0..<25 {
+      run(milliseconds: 200)
+      if try leader != nil && accepts("kept", bytes: 10) { return true }
+    }
+    return false
   }
 
   package func offsets(_ log: String?, on number: Int) -> Range<UInt64> {

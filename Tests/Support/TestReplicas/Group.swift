@@ -58,6 +58,9 @@ package final class Group {
   private var packing: [Int: PackingRun] = [:]
   private var fetching: [Int: (indexes: ClosedRange<UInt64>, from: Int)] = [:]
   private var compacting: [Int: CompactionRun] = [:]
+  private var retaining: [Int: RetentionRun] = [:]
+  /// Whether the retention runs that servers start are performed. Otherwise only `applyRetention` runs any.
+  package var runsRetention: Bool = false
   /// Changes each step of compaction before it runs.
   package var changeStep: (CompactionRun) -> CompactionRun = { $0 }
   package private(set) var fetches = 0
@@ -164,6 +167,7 @@ package final class Group {
       random: random.fork(), at: now)
     jobs[number - 1] = []
     (packing[number], fetching[number], compacting[number]) = (nil, nil, nil)
+    retaining[number] = nil
     held.remove(number)
     for other in nodes.indices where other + 1 != number {
       guard let node = nodes[other] else { continue }
@@ -268,6 +272,14 @@ package final class Group {
     return outcomes[last]
   }
 
+  /// Sends a command to the leader, and waits for longer than a command waits for space.
+  @discardableResult
+  package func awaitOutcome(of command: Command) -> CommandOutcome? {
+    if let outcome = request(command, of: leader ?? 1) { return outcome }
+    run(milliseconds: Self.longestWaitMs) { self.outcomes[self.last] != nil }
+    return outcomes[last]
+  }
+
   package func run(milliseconds: UInt64, until isDone: () -> Bool = { false }) {
     let end = now + milliseconds * 1_000_000
     while now < end, !isDone() {
@@ -280,6 +292,13 @@ package final class Group {
       for number in 1...nodes.count {
         guard let node = nodes[number - 1] else { continue }
         if now >= node.deadline { carryOut(number, node.tick(at: now)) }
+        if runsRetention, let run = retaining.removeValue(forKey: number) {
+          let result = Result { () throws(CommitLogError) in
+            try node.disk.maintenance.applyRetention(run)
+          }
+          node.measured(node.disk.meter.measure())
+          carryOut(number, node.finish(.retention(result), at: now))
+        }
         if let run = packing.removeValue(forKey: number) {
           let result = node.disk.maintenance.pack(run)
           node.measured(node.disk.meter.measure())
@@ -357,6 +376,7 @@ package final class Group {
       case .readEntries(let read):
         entryReads.append((number, read))
         if !holdsEntryReads { finishEntryReads() }
+      case .maintain(.retention(let run)): retaining[number] = run
       case .maintain(.packing(let run)): packing[number] = run
       case .maintain(.compaction(let run)): compacting[number] = changeStep(run)
       case .maintain(.fetch(let indexes, let other)):
@@ -405,6 +425,7 @@ package final class Group {
   /// Runs retention, as a server does once a second, until there is nothing left to do.
   package func applyRetention(_ number: Int) throws(CommitLogError) {
     for _ in 0..<1_000 {
+      retaining[number] = nil
       let node = self[number]
       let finding = try node.disk.maintenance.applyRetention(node.retentionRun(at: now))
       node.measured(node.disk.meter.measure())

@@ -289,12 +289,14 @@ import Testing
   }
 
   @Test(arguments: ["gone", nil])
-  func `the hold that fills a majority ends, and no other`(_ log: String?) throws {
+  func `the hold that fills a majority ends before a write is refused, and no other`(_ log: String?)
+    throws
+  {
     let group = try holding(log, full: [1, 2, 3])
-    // The group leaves out the retention runs that a server starts itself, so the first pause has to pass.
-    try group.maintain(rounds: 20)
+    group.runsRetention = true
+    group.run(milliseconds: 4_000)
     #expect(group.offsets(log, on: 1) == 58..<60 && group.offsets("kept", on: 1) == 0..<5)
-    #expect(group.append(to: [log]))
+    for _ in 0..<40 { #expect(group.append(to: [log])) }
   }
 
   @Test(arguments: [false, true])

@@ -48,9 +48,10 @@ import Testing
     #expect(try group.readable("kept", on: 1) == (isBesieged ? 1 : 2))
   }
 
-  @Test func `a follower refuses a snapshot that leaves no reserve, until a deletion shrinks it`()
-    throws
-  {
+  @Test(arguments: [false, true])
+  func `a follower refuses a snapshot that leaves no reserve, until a deletion shrinks it`(
+    isVoteNeeded: Bool
+  ) throws {
     let (group, leader) = try Group.withLogs(3)
     let small = leader % 3 + 1
     group.append(to: ["kept"])
@@ -66,8 +67,17 @@ import Testing
     group.limit(small, room: 250_000)
     try group.maintain(rounds: 8)
     try #require(group[small].snapshotAwaitsSpace && group[small].engine.reserve.isComplete)
+    let other: Int = 6 - leader - small
+    group.hold(other, isVoteNeeded)
     group.changeLog("gone", .delete)
-    group.run(milliseconds: 5_000)
+    group.run(milliseconds: 1_500)
+    if isVoteNeeded {
+      // The deletion waits for the other follower's disk, and the full one keeps its reserve.
+      #expect(group[leader].applied.logs["gone"] != nil)
+      #expect(group[small].snapshotAwaitsSpace && group[small].engine.reserve.isComplete)
+      group.hold(other, false)
+      group.run(milliseconds: 500)
+    }
     #expect(group[leader].applied.logs["gone"] == nil)
     try group.maintain(rounds: 8)
     #expect(group[small].applied.position == group[leader].applied.position)

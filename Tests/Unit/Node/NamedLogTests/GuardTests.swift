@@ -59,6 +59,29 @@ import Testing
     #expect(refusal(call) == nil, "\(call.outcomes)")
   }
 
+  @Test func `rule 63: a guarded write is refused if its log has lost its index since the search`()
+    throws
+  {
+    let (group, leader) = try group()
+    var verdict: Verdict = Verdict()
+    verdict.log = try #require(group[leader].applied.logs["a"]).id
+    verdict.end = 1
+    verdict.guards = [GuardOrigin()]
+    var settings: LogSettings = LogSettings()
+    settings.index = -1
+    group.changeLog("a", .update(settings))
+    try #require(group[leader].applied.logs["a"]?.isIndexed == false)
+    let (call, batch, check) = (NotingCall(), AppendBatch { _, _ in }, WriteCheck(verdict))
+    var condition: AppendBatch.Condition = AppendBatch.Condition()
+    condition.check = .passUnretained(check)
+    withExtendedLifetime(check) {
+      batch.add([Record(value: [1])], log: "a", condition: condition, for: call)
+    }
+    group.carryOut(leader, group[leader].append(batch, at: group.now))
+    group.run(milliseconds: 50)
+    #expect(refusal(call) == .notIndexed && group.offsets("a", on: leader) == 0..<1)
+  }
+
   @Test(arguments: ["a", "b"])
   func `rule 63: an atomic write is no duplicate once one of its records is deleted`(_ log: String)
     throws
