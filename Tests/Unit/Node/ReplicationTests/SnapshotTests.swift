@@ -273,14 +273,17 @@ private final class Pair {
     operation: Int
   ) throws {
     let pair = try Pair()
-    for number in 0..<150 { pair.propose("early \(number)") }
+    let padding: String = String(repeating: " ", count: 450)
+    for number in 0..<24 { pair.propose("early \(number)" + padding) }
     pair.join()
     pair.run { pair.hasCaughtUp }
     let before = pair.follower.engine.offsets
     let stopped = pair.followerDisk.afterPowerCutOfNothing()
-    for number in 0..<600 { pair.propose("\(number)") }
+    for number in 0..<32 { pair.propose("\(number)" + padding) }
     try pair.trim()
     try pair.restartFollower(stopped)
+    try #require(pair.follower.engine.segmentCount >= 3)
+    try #require(pair.leader.engine.offsets.lowerBound > before.upperBound)
     pair.follower.disk.meter.refillReserve()
     pair.followerDisk.faults.powerOffAfter = pair.followerDisk.calls + 8 + operation
     pair.run { pair.hasCaughtUp || pair.follower.core.isFenced }
