@@ -300,7 +300,7 @@ let tests: [Target] = [
   test(
     "Unit/Node", "ConsumerGroupTests",
     uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog", "LogState", "Maintenance",
-    "Replication", "Coordinators", "TestReplicas"),
+    "Replication", "Coordinators", "SimulatedDisk", "TestReplicas"),
   test(
     "Unit/Node", "KafkaGroupTests",
     uses: "Protobuf", "KafkaWire", "Raft", "ClusterProtocol", "CommitLog", "LogState",
