@@ -8,30 +8,19 @@ MAKEFLAGS += --no-print-directory
 # One compiler at a time uses all cores already, and two would fight over .build.
 .NOTPARALLEL:
 
-# More flags for the quick build and for the simulator's. A change of them compiles everything again.
+# More flags for the quick build, CI's and the simulator's. A change of them compiles everything again.
 export BUILD_FLAGS :=
 SWIFT_SOURCES := Package.swift Sources Tests Examples
 QUICK_BUILD := scripts/build/quick.sh
 PYTHON := .tools/venv/bin/python
-OPTIMIZED := DISTLOG_BIN_DIR="$(CURDIR)/.build/release"
-# AREA and ONLY select tests.
+SHIPPED := DISTLOG_BIN_DIR="$(CURDIR)/.build/release"
+# AREA, ONLY and TIER select tests.
+CI_TIERS := test,ci
+ALL_TIERS := test,ci,more
 RUN_TESTS = $(PYTHON) -m harness.runner $(if $(AREA),--area '$(AREA)') $(if $(ONLY),'$(ONLY)')
 
-.PHONY: help deps deps-run deps-test deps-bucket deps-pythons test-bucket build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator test-sim release-check certs protos docs bench old dist install \
+.PHONY: help deps deps-run deps-test deps-bucket deps-pythons test-bucket build release run up down test test-release test-long test-go test-kafka test-kafka-java check check-build fix ci ci-more simulator release-check certs protos docs bench old dist install \
 	uninstall test-dist test-deploy test-kubernetes soak chaos test-upgrade fuzz sim test-tsan test-asan clean
-
-# Where the simulator is built, and the optimized programs of `make ci`.
-SIM_BUILD := .build/simulations
-SIM_TESTS := distlog-sim|SimulationTests
-SIM_FLAGS := -debug-info-format none $(addprefix -Xswiftc ,-Xfrontend -sil-verify-none -Xfrontend -disable-llvm-verify)
-# FAST=1 is for campaigns: the same runs, much faster. CI keeps the checks for overlapping accesses.
-# With -enable-cmo-everything, the compiler emits some functions twice.
-# Do not add -assume-single-threaded: the process that starts the runs has several threads.
-ifdef FAST
-SIM_BUILD := .build/campaigns
-SIM_FLAGS := --static-swift-stdlib -Xswiftc -enforce-exclusivity=unchecked \
-  -Xswiftc -enable-cmo-everything -Xlinker --allow-multiple-definition -debug-info-format none
-endif
 
 PREFIX := /usr/local
 DESTDIR :=
@@ -81,40 +70,43 @@ up: deps-run release certs ## start three servers and leave them running, data i
 down: ## stop what `make up` started; the data stays
 	@scripts/cluster.sh down
 
-test: deps-test certs ## run the quick tests; AREA=kafka or ONLY=<regex> runs all that match
-	@$(RUN_TESTS) --build $(if $(AREA)$(ONLY),,--tier test)
+test: deps-test certs ## run the quick tests; AREA=kafka or ONLY=<regex> runs all that match; OPTIMIZED=1: with CI's build
+	@$(RUN_TESTS) --build $(if $(OPTIMIZED),--optimized) --tier $(or $(TIER),$(if $(AREA)$(ONLY),$(ALL_TIERS),test))
 
-test-release: deps-test release certs ## each script once, with the optimized programs; also with AREA or ONLY
+test-release: deps-test release certs ## check the programs that are shipped, and run each script of CI with them; also with AREA or ONLY
 	scripts/build/release.sh distlog-bench scripted-worker
 	scripts/check/closures.sh .build/release/distlogd .build/release/distlog-client
 	scripts/check/literals.sh .build/release/distlogd .build/release/distlog-client
-	@$(OPTIMIZED) $(RUN_TESTS) $(if $(ONLY),,'\.py')
+	@$(SHIPPED) $(RUN_TESTS) --tier $(or $(TIER),$(CI_TIERS)) $(if $(ONLY),,'\.py')
 
 test-long: deps-test release certs ## endurance runs, further variants of scripts, and long lists of seeds; also with AREA or ONLY
 	@$(if $(filter-out groups,$(AREA)),,scripts/deps.sh test-long)
-	@$(OPTIMIZED) $(RUN_TESTS) --tier long
-	@$(if $(AREA)$(ONLY),,$(MAKE) simulator && scripts/test/simulations.sh $(SIM_BUILD)/release long)
+	@$(SHIPPED) $(RUN_TESTS) --tier long
+	@$(if $(AREA)$(ONLY),,$(MAKE) test AREA=simulator TIER=long)
 
 test-bucket: deps-bucket ## install MinIO, and run the bucket's tests in their long form; also with ONLY
 	@$(MAKE) test-long AREA=bucket
 
 test-go: deps-test release ## stock clients in Go and Python write through a follower while leaders are killed: ROUNDS (20)
-	@$(OPTIMIZED) scripts/test/go.sh --rounds $${ROUNDS:-20}
+	@$(SHIPPED) scripts/test/go.sh --rounds $${ROUNDS:-20}
 
 test-kafka: deps-test release ## sarama, rsyslog and quixstreams on the Kafka port, and kafka-go from KAFKA_GO=<GOPATH>; its clients and transactions through ROUNDS (30) failovers
-	$(OPTIMIZED) scripts/test/kafka.sh
-	$(OPTIMIZED) $(PYTHON) Tests/Process/kafka/kafka_failover.py --rounds $${ROUNDS:-30}
-	$(OPTIMIZED) $(PYTHON) Tests/Process/kafka/kafka_bank.py --rounds $${ROUNDS:-30}
+	$(SHIPPED) scripts/test/kafka.sh
+	$(SHIPPED) $(PYTHON) Tests/Process/kafka/kafka_failover.py --rounds $${ROUNDS:-30}
+	$(SHIPPED) $(PYTHON) Tests/Process/kafka/kafka_bank.py --rounds $${ROUNDS:-30}
 
 test-kafka-java: deps-test release ## Kafka's Java client, Connect, tools, Streams and MirrorMaker, from the release in KAFKA; JARS: only the first two; CHECK: one check
 	@scripts/deps.sh java
-	$(OPTIMIZED) $(PYTHON) Tests/Long/Kafka/java.py '$(or $(JARS),$(KAFKA)/libs)' $(CHECK)
-	$(if $(KAFKA),$(OPTIMIZED) $(PYTHON) Tests/Long/Kafka/tools.py '$(KAFKA)' $(CHECK))
-	$(if $(KAFKA),$(OPTIMIZED) $(PYTHON) Tests/Long/Kafka/streams_application.py '$(KAFKA)' $(CHECK))
-	$(if $(KAFKA),$(OPTIMIZED) $(PYTHON) Tests/Long/Kafka/moving.py '$(KAFKA)' $(CHECK))
+	$(SHIPPED) $(PYTHON) Tests/Long/Kafka/java.py '$(or $(JARS),$(KAFKA)/libs)' $(CHECK)
+	$(if $(KAFKA),$(SHIPPED) $(PYTHON) Tests/Long/Kafka/tools.py '$(KAFKA)' $(CHECK))
+	$(if $(KAFKA),$(SHIPPED) $(PYTHON) Tests/Long/Kafka/streams_application.py '$(KAFKA)' $(CHECK))
+	$(if $(KAFKA),$(SHIPPED) $(PYTHON) Tests/Long/Kafka/moving.py '$(KAFKA)' $(CHECK))
 
 check: deps-test ## format, layers, protos, documents, linters; then builds, and compares with what was released
 	@scripts/check/all.sh
+	@$(MAKE) check-build
+
+check-build: deps-test
 	@$(QUICK_BUILD) distlogd distlog-client
 	@scripts/check/no-mutants.sh .build/debug/distlogd
 	@python3 -B scripts/check/thunks.py .build/debug/distlogd .build/debug/distlog-client
@@ -125,13 +117,11 @@ fix: deps-test ## format the Swift sources, list their imports in Package.swift,
 	swift format --in-place --recursive $(SWIFT_SOURCES)
 	$(PYTHON) scripts/build/reference.py
 
-# The second tier runs on optimized programs, which halves its CPU time. They are built with the simulator, whose modules they share.
-CI_BUILD = DISTLOG_BUILD_ONLY='$(SIM_TESTS)|distlogd|distlog-client|distlog-bench|scripted-worker' $(SIM_BUILDER) --build-tests
-ci: ## what must pass before a change is merged: check, test, each other script once with optimized programs, and test-sim
-	@scripts/deps.sh test
-	@scripts/test/beside.sh "$(CI_BUILD)" $(MAKE) check test
-	@DISTLOG_BIN_DIR="$(CURDIR)/$(SIM_BUILD)/release" \
-	  scripts/test/beside.sh 'scripts/test/simulations.sh $(SIM_BUILD)/release' $(RUN_TESTS) --tier ci
+ci: ## what must pass before a change is merged: the checks, and the tests of CI with optimized programs
+	@scripts/test/ci.sh
+
+ci-more: ## what CI has no time for: the quick build's tests, the shipped programs, upgrades, and further scripts and seeds
+	@scripts/test/ci.sh more $(PREVIOUS)
 
 release-check: ## the release list of CONTRIBUTING.md; resumes after the last step that passed, unless FRESH=1; needs root
 	@[ $$(id -u) = 0 ] || { echo 'release-check: some steps need root' >&2; exit 77; }
@@ -147,17 +137,22 @@ docs: deps-run ## make the documentation of the two libraries; any warning is an
 	@$(QUICK_BUILD) CommitLog DistlogClient
 	@scripts/build/docs.sh
 
-SIM_BUILDER = swift build -c release --scratch-path $(SIM_BUILD) $(BUILD_FLAGS) $(SIM_FLAGS) -Xswiftc -DDISTLOG_MUTANTS
+# FAST=1 is for campaigns: the same runs, much faster. CI keeps the checks for overlapping accesses.
+# With -enable-cmo-everything, the compiler emits some functions twice.
+# Do not add -assume-single-threaded: the process that starts the runs has several threads.
+SIMULATOR := .build/$(if $(FAST),campaigns,ci)/release/distlog-sim
 simulator: deps-run
-	$(SIM_BUILDER) --product distlog-sim
-	$(if $(FAST),scripts/check/literals.sh $(SIM_BUILD)/release/distlog-sim)
-
-test-sim: deps-run ## the simulator's own tests, each mutant, and some seeds of each kind
-	DISTLOG_BUILD_ONLY='$(SIM_TESTS)' $(SIM_BUILDER) --build-tests
-	@scripts/test/simulations.sh $(SIM_BUILD)/release
+ifdef FAST
+	swift build -c release --scratch-path .build/campaigns --product distlog-sim $(BUILD_FLAGS) -Xswiftc -DDISTLOG_MUTANTS \
+	  --static-swift-stdlib -Xswiftc -enforce-exclusivity=unchecked \
+	  -Xswiftc -enable-cmo-everything -Xlinker --allow-multiple-definition -debug-info-format none
+	scripts/check/literals.sh $(SIMULATOR)
+else
+	@scripts/build/ci.sh distlog-sim
+endif
 
 sim: simulator ## simulated clusters: SEED SEEDS PROFILE NODES, 60 simulated seconds each or LENGTH; MUTANTS=1 breaks each rule in turn; FAST=1
-	@$(SIM_BUILD)/release/distlog-sim --seed $${SEED:-1} --seeds $${SEEDS:-$(if $(MUTANTS),150,100)} \
+	@$(SIMULATOR) --seed $${SEED:-1} --seeds $${SEEDS:-$(if $(MUTANTS),150,100)} \
 	  $${LENGTH:+--seconds $$LENGTH} $${PROFILE:+--profile $$PROFILE} $${NODES:+--nodes $$NODES} $${MUTANTS:+--mutants}
 
 BENCH = @$(PYTHON) -B Benchmarks/bench.py --against '$(AGAINST)' --old '$(OLD)' --kafka '$(KAFKA)' \
@@ -201,28 +196,28 @@ test-kubernetes: deps-bucket deps-test dist ## the manual's commands, rollouts a
 
 soak: deps-test release ## mixed load for MINUTES (60) with a leader killed each minute: nothing lost, nothing leaked, no false alarm
 	@scripts/deps.sh deploy
-	$(OPTIMIZED) $(PYTHON) Tests/Long/Deployment/soak.py --minutes $${MINUTES:-60}
+	$(SHIPPED) $(PYTHON) Tests/Long/Deployment/soak.py --minutes $${MINUTES:-60}
 
 # The newest release before this version.
 PREVIOUS = $(shell awk -v own="$$(grep -o '[0-9]*\.[0-9]*\.[0-9]*' Sources/Core/LogAPI/ProjectVersion.swift)" '/^[0-9]/ && $$1 != own { last = $$1 } END { print last }' scripts/versions.txt)
 
 chaos: deps-bucket deps-test release ## real servers under all faults at once, upgrades from the previous release or VERSION included, for MINUTES (120); LOCAL_BYTES=all: without eviction; needs root
-	$(OPTIMIZED) $(PYTHON) Tests/Long/Deployment/chaos.py --minutes $${MINUTES:-120} $(if $(LOCAL_BYTES),--local-bytes $(LOCAL_BYTES)) \
+	$(SHIPPED) $(PYTHON) Tests/Long/Deployment/chaos.py --minutes $${MINUTES:-120} $(if $(LOCAL_BYTES),--local-bytes $(LOCAL_BYTES)) \
 	  --old "$$(scripts/build/old.sh $(or $(VERSION),$(PREVIOUS)))"
 
 # A script with a fixed version needs the last one before the feature that it tests.
 test-upgrade: deps-test release ## upgrade from the previous release, or from VERSION, and go back; from 1.4 by mistake; from 1.0 with a full stop
-	$(OPTIMIZED) $(PYTHON) Tests/Process/recovery/upgrade.py \
+	$(SHIPPED) $(PYTHON) Tests/Process/recovery/upgrade.py \
 	  --old "$$(scripts/build/old.sh $(or $(VERSION),$(PREVIOUS)))"
-	$(OPTIMIZED) $(PYTHON) Tests/Process/recovery/upgrade.py \
+	$(SHIPPED) $(PYTHON) Tests/Process/recovery/upgrade.py \
 	  --old "$$(scripts/build/old.sh 1.4.0)" a_rolling_upgrade_that_skips_a_release_loses_nothing
-	$(OPTIMIZED) $(PYTHON) Tests/Process/recovery/upgrade.py \
+	$(SHIPPED) $(PYTHON) Tests/Process/recovery/upgrade.py \
 	  --old "$$(scripts/build/old.sh 1.0.0)"
-	$(OPTIMIZED) $(PYTHON) Tests/Process/recovery/upgrade_full_disks.py \
+	$(SHIPPED) $(PYTHON) Tests/Process/recovery/upgrade_full_disks.py \
 	  --old "$$(scripts/build/old.sh $(PREVIOUS))"
-	$(OPTIMIZED) $(PYTHON) Tests/Process/recovery/upgrade_space.py \
+	$(SHIPPED) $(PYTHON) Tests/Process/recovery/upgrade_space.py \
 	  --old "$$(scripts/build/old.sh 1.0.0)"
-	$(OPTIMIZED) $(PYTHON) Tests/Process/kafka/kafka_backup.py \
+	$(SHIPPED) $(PYTHON) Tests/Process/kafka/kafka_backup.py \
 	  --old "$$(scripts/build/old.sh 1.0.0)"
 
 fuzz: deps-test ## each fuzz target for FUZZ_SECONDS (60); fails on a crash, a hang, or too much memory

@@ -436,6 +436,19 @@ if let names = Context.environment["DISTLOG_BUILD_ONLY"] {
   package.products = []
 }
 
+// CI's build is optimized, and its tests use `@testable import`. Optimizing a line takes several times as long as compiling
+// it, which does not pay for the tests' own code, nor for modules that mostly run once in a process.
+if Context.environment["DISTLOG_CI_BUILD"] != nil {
+  let cold: Set<String> = [
+    "Settings", "APIDescription", "Ports", "Administration", "Joining", "Agent", "distlogd",
+    "distlog-client", "distlog-sim", "distlog-bench",
+  ]
+  for target in package.targets {
+    let isCold = cold.contains(target.name) || target.path?.hasPrefix("Tests/") == true
+    target.swiftSettings?.append(.unsafeFlags(["-enable-testing"] + (isCold ? ["-Onone"] : [])))
+  }
+}
+
 // MARK: - Helpers
 
 /// What every Swift target is compiled with. A function: top-level constants are actor-isolated in a manifest.

@@ -19,7 +19,7 @@ def swift(tree: pathlib.Path, products: pathlib.Path, module: str) -> Iterator[s
     """From the compiler's symbol graph of a module that is built."""
     target = json.loads(subprocess.check_output(["swiftc", "-print-target-info"]))["target"]["triple"]
     maps = [*products.glob("*.build/module.modulemap"), *tree.glob("Sources/*/*/module.modulemap"),
-            *tree.glob(".build/checkouts/*/Sources/*/include/module.modulemap")]
+            *products.resolve().parents[1].glob("checkouts/*/Sources/*/include/module.modulemap")]
     with tempfile.TemporaryDirectory() as folder:
         subprocess.run(["swift", "symbolgraph-extract", "-module-name", module, "-target", target, "-I", products / "Modules",
                         "-minimum-access-level", "public", "-skip-synthesized-members", "-output-dir", folder,

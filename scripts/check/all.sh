@@ -37,7 +37,7 @@ cores_use_no_clock_or_chance() {
 
 operations_use_no_status() { finds_nothing -rnwE 'Status|StatusCode|GRPCWire' Sources/Node/LogOperations Sources/Node/ReplicaAccess; }
 
-manifest_is_usable_by_others() { finds_nothing -n 'unsafeFlags' Package.swift; }
+manifest_is_usable_by_others() { swift package dump-package | finds_nothing -n 'unsafeFlags'; }
 
 only_libraries_are_public() {
   local others

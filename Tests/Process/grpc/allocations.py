@@ -41,7 +41,7 @@ class Counted:
             file.seek(8)
             file.write((time.monotonic_ns() + 10**9).to_bytes(8, sys.byteorder))
         time.sleep(1)
-        self.is_optimized = b"SwiftOnoneSupport" not in pathlib.Path(servers.program("distlogd")).read_bytes()
+        self.is_optimized = pathlib.Path(servers.program("distlogd")).parent.name != "debug"
 
     def total(self):
         self.connection.settle()

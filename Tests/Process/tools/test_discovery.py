@@ -9,7 +9,7 @@ import tempfile
 
 from harness import checks
 from harness.checks import equal, true
-from harness.runner import areas, discovery, durations, run
+from harness.runner import areas, discovery, durations, lanes, run
 
 check = checks.Checks()
 TWO_CHECKS = "@check\ndef one(): pass\n@check\ndef two(): pass\n"
@@ -68,7 +68,8 @@ def a_script_that_hangs_is_ended(_):
 
 @check
 def a_script_without_a_tier_runs_in_ci(folder):
-    for comments, expected in ("", ["ci"]), ("# test:\n", ["test"]), ("# long: -a\n# bench:\n", ["ci", "long", "bench"]):
+    for comments, expected in [("", ["ci"]), ("# test:\n", ["test"]), ("# more:\n", ["more"]),
+                               ("# long: -a\n# bench:\n", ["ci", "long", "bench"])]:
         equal([tier for tier in discovery.TIERS if found(folder, comments + TWO_CHECKS, [tier])], expected, comments)
 
 
@@ -78,12 +79,13 @@ def every_test_is_in_an_area_and_make_test_has_a_script_of_each(_):
     equal([folder for folder in folders if not any(areas.contains(area, folder) for area in areas.AREAS)], [], "in no area")
     equal({folder for some in areas.AREAS.values() for folder in some} - folders, set(), "without tests")
     quick = {one.folder for one in discovery.all_runs(["test"]) if not one.is_swift}
-    equal([area for area in areas.AREAS if not any(areas.contains(area, folder) for folder in quick)], [], "not in `make test`")
+    equal([area for area in areas.AREAS if not any(areas.contains(area, folder) for folder in quick)], ["simulator"],
+          "not in `make test`")
 
 
 @check
 def a_script_that_is_brief_in_ci_has_a_long_run(_):
-    brief = {one.script for one in discovery.all_runs(["test", "ci"])
+    brief = {one.script for one in discovery.all_runs(["test", "ci", "more"])
              if not one.is_swift and one.folder != "tools" and one.mentions("checks.scaled(")}
     equal(brief - {one.script for one in discovery.all_runs(["long"])}, set())
 
@@ -101,12 +103,12 @@ def a_program_that_only_a_helper_starts_is_seen(folder):
 @check
 def tests_are_selected_by_path_or_in_any_case(_):
     for pattern, name in ("Tests/Process/kafka/kafka_values.py", "kafka/kafka_values.py"), ("kafkawire", "KafkaWireTests"):
-        equal([str(one) for one in run.select(None, "kafka", pattern)], [name])
+        equal([str(one) for one in run.select(["test", "ci"], "kafka", pattern)], [name])
 
 
 @check
 def a_swift_target_that_was_not_built_fails(_):
-    faults = discovery.SwiftRun("NewTests").faults
+    faults = discovery.SwiftRun(pathlib.Path("NewTests")).faults
     equal(faults(0, "✔ Test run with 10 tests in 2 suites passed after 1 second.", False), [])
     equal(faults(0, "✔ Test run with 0 tests in 0 suites passed after 1 second.", False), ["no test has run"])
     equal(faults(1, "✔ a\n✘ b recorded an issue", False), ["✘ b recorded an issue", "exit code 1"])
@@ -116,7 +118,26 @@ def a_swift_target_that_was_not_built_fails(_):
 def new_runs_start_first_and_then_the_longest(folder):
     runs = found(folder, "# test: short\n# test: long\n# test: new\n'__main__'")
     durations.write(path := pathlib.Path(folder) / "durations", {"logs/new.py short": 9, "logs/new.py long": 10})
-    equal([one.arguments[0] for one, _ in run.in_lanes(runs, 1, durations.read(path))], ["new", "long", "short"])
+    equal([one.arguments[0] for one, _ in run.in_lanes(runs, lanes.Lanes(1, 1), durations.read(path))],
+          ["new", "long", "short"])
+
+
+@check
+def further_lanes_open_one_by_one_while_processors_are_idle(_):
+    machine = {"now": 0, "idle": 0}
+    some = lanes.Lanes(2, 4, lambda: machine["now"], lambda: machine["idle"])
+    for passed, idle, running, admits in [(0, 0, 1, True), (0, 0, 2, False), (1, 0.1, 2, False), (1, 1, 2, True),
+                                          (0.1, 0.2, 3, False), (1, 1, 3, True), (1, 2, 4, False), (1, 0, 1, True)]:
+        machine.update(now=machine["now"] + passed, idle=machine["idle"] + idle)
+        equal(some.admits(running), admits, f"after {passed} s, {idle} s of them idle, with {running} runs, the answer")
+
+
+@check
+def only_swift_targets_that_start_the_programs_wait_for_their_build(_):
+    programs = {str(one): one.programs for one in discovery.all_runs(["test"]) if one.is_swift}
+    equal({name: some for name, some in programs.items() if some},
+          {"SimulationTests": ["distlog-sim"],
+           **dict.fromkeys(["DistlogClientTests", "InteropTests", "ProcessTests"], ["distlogd", "distlog-client"])})
 
 
 if __name__ == "__main__":

@@ -6,6 +6,7 @@ for each function under `@check`. Comments at the start of a line give its runs;
     # test: --disk ext4                         a run of `make test`, with these arguments
     # ci: --rounds ${ROUNDS:-4} => all_rounds   a run of CI and of its area, which has to print these names, too
     # test: a_check                             a run of only this check
+    # more: --rounds 10                         a run of `make ci-more` and of its area
     # long: --minutes 5                         a run of `make test-long`
     # bench: --rounds 20                        a run of `make bench ONLY=stalls`, where durations have targets
     # no test: `make test-upgrade` runs it      CI leaves it out
@@ -24,10 +25,12 @@ from harness import REPOSITORY
 # At any depth, so that a test in a wrong folder is run, or reported as being in no area.
 SCRIPTS = ("Tests/Process/**/*.py", "Benchmarks/loads/measure_*.py")
 SWIFT_TESTS = "Tests/**/*Tests/*.swift"
-TIERS = ("test", "ci", "long", "bench")
-QUICK_BUILD = REPOSITORY / ".build/debug"
+TIERS = ("test", "ci", "more", "long", "bench")
 HARNESS = REPOSITORY / "Tests/Harness"
 IMPORT = re.compile(r"^ *(?:from|import) (harness[\w.]*)(?: import (\([^)]*\)|.*))?", re.M)
+PROGRAMS = ["distlogd", "distlog-client"]
+# By these names, a Swift test starts the server or the command line.
+STARTS_PROGRAMS = re.compile(r'\b(ServerProcess|DistlogClientProcess|PythonScript)\b|Programs.path\("distlog(d|-client)"')
 NOT_TRIED = re.compile(r"^.*NOT TRIED.*", re.M)
 
 
@@ -44,9 +47,15 @@ class Run:
     def __str__(self):
         return shlex.join([f"{self.script.parent.name}/{self.script.name}", *self.arguments])
 
-    @property
-    def command(self):
+    def command(self, build_folder: pathlib.Path) -> list[str | pathlib.Path]:
         return [sys.executable, self.script, *self.arguments]
+
+    @property
+    def programs(self) -> list[str]:
+        """The programs that it may start."""
+        if self.folder == "simulator":
+            return ["distlog-sim"]
+        return PROGRAMS + [name for name in ("distlog-bench", "scripted-worker") if self.mentions(f'"{name}"')]
 
     @property
     def floods(self):
@@ -82,7 +91,7 @@ class Run:
 class SwiftRun:
     """The tests of one Swift target, one after the other and on the test clock."""
 
-    folder: str
+    path: pathlib.Path
     is_swift = True
     floods = False
 
@@ -90,9 +99,20 @@ class SwiftRun:
         return self.folder
 
     @property
-    def command(self):
-        return [sys.executable, "-m", "harness.testclock", QUICK_BUILD / "distlogPackageTests.xctest", "--no-parallel",
+    def folder(self) -> str:
+        return self.path.name
+
+    def command(self, build_folder: pathlib.Path) -> list[str | pathlib.Path]:
+        return [sys.executable, "-m", "harness.testclock", build_folder / "distlogPackageTests.xctest", "--no-parallel",
                 "--filter", rf"^{self.folder}\."]
+
+    @property
+    def programs(self) -> list[str]:
+        """The programs that it may start. Most targets start none, and so need not wait for their build."""
+        text = "".join(file.read_text() for file in self.path.glob("*.swift"))
+        if '"distlog-sim"' in text:
+            return ["distlog-sim"]
+        return PROGRAMS if STARTS_PROGRAMS.search(text) else []
 
     def faults(self, code, output, may_skip, errors=""):
         output += errors
@@ -117,7 +137,7 @@ def runs_of(script, folder, tier):
     declared = re.findall(r"^@check\n(?:@.*\n)*def (\w+)", text, re.M)
     if not (declared or "__main__" in text):
         return []
-    if not re.search(r"^# (test|ci|no test):", text, re.M):
+    if not re.search(r"^# (test|ci|more|no test):", text, re.M):
         text += "\n# ci:"
     runs = []
     for line in re.findall(rf"^# {tier}:(.*)", text, re.M):
@@ -130,7 +150,7 @@ def runs_of(script, folder, tier):
 
 
 def all_runs(tiers, root=REPOSITORY):
-    targets = {path.parent.name for path in root.glob(SWIFT_TESTS) if "test" in tiers}
+    targets = {path.parent for path in root.glob(SWIFT_TESTS) if "test" in tiers}
     scripts = [script for pattern in SCRIPTS for script in sorted(root.glob(pattern))]
-    return [SwiftRun(name) for name in sorted(targets)] + [
+    return [SwiftRun(path) for path in sorted(targets)] + [
         run for script in scripts for tier in tiers for run in runs_of(script, script.parent.name, tier)]
