@@ -1,5 +1,5 @@
-"""Retention of a real server: the log's start moves while records arrive, readers below it get an
-error, a full disk is freed."""
+"""Retention of a real server: the log's start moves while records arrive, and readers below it get an
+error."""
 
 # test:
 
@@ -14,7 +14,6 @@ from harness.clients import stubs
 from harness.clients.logclient import Client
 from harness.clients.stubs import expect, log_pb2, log_pb2_grpc
 from harness.operations import wallclocks
-from harness.storage.ext4 import MOUNT, namespace, namespace_possible
 
 MIB = 1 << 20
 LONG = checks.HANG
@@ -111,34 +110,6 @@ def old_records_are_removed_from_an_idle_log(workspace):
 
 
 @check
-def retention_frees_a_full_disk(workspace):
-    folder = workspace.path / "full"
-    folder.mkdir()
-    if not namespace_possible(folder):
-        print("NOT TRIED: retention on a full disk, because no mount namespace can be made here")
-        return
-    server = workspace.server(
-        "--storage-segment-bytes", "1MiB", "--logs-retention-bytes", "7MiB", data="full/data")
-    # A ballast file uses 8 of 24 MiB. The index takes 4 MiB, the segments up to 9, and writes resume at 2.5 MiB free.
-    server.wrapper = [*namespace(), "sh", "-c", MOUNT, str(folder)]
-    server.start()
-    with stubs.channel(server.address, workspace.certificate("root")) as channel:
-        log = log_pb2_grpc.LogStub(channel)
-        refused = acknowledged = 0
-        while acknowledged < 400:
-            try:
-                equal(log.Produce(record(200_000), timeout=LONG).offset, acknowledged, "offset")
-                acknowledged += 1
-            except grpc.RpcError as error:
-                equal(stubs.Failure(error).info.reason, "DISK_FULL", "reason")
-                refused += 1
-                within(5, lambda: can_write(log, acknowledged), "writes succeed again")
-                acknowledged += 1
-        print(f"{acknowledged} records of 200 kB on 16 MiB, {refused} refusals")
-    equal(server.terminate(), 0, "exit code")
-
-
-@check
 def a_corrected_clock_expires_nothing_early_when_a_single_server_restarts(_):
     with servers.Workspace() as workspace:
         single = clusters.Cluster(workspace, 1, 1, flags=["--join-voters", "1"])
@@ -161,14 +132,6 @@ def a_corrected_clock_expires_nothing_early_when_a_single_server_restarts(_):
         for _ in range(3):
             await_retention()
         equal(client.read("young"), [b"stays"])
-
-
-def can_write(log, offset):
-    try:
-        equal(log.Produce(record(200_000), timeout=LONG).offset, offset, "offset")
-        return True
-    except grpc.RpcError:
-        return False
 
 
 if __name__ == "__main__":

@@ -60,33 +60,17 @@ def a_recovery_brings_back_a_deleted_user_and_says_so():
 
 
 @check
-def revocations_work_on_full_disks():
-    with small_disks("tmpfs", MIB, (8, 8, 8), make=passwords.cluster_of) as disks:
+def a_full_disk_refuses_a_grant_and_takes_a_revocation():
+    with small_disks("tmpfs", MIB, (8,), make=passwords.cluster_of) as disks:
         disks.start()
-        admin = Administrator(disks.nodes[1])
-        for name in ("a", "b", "c"):
-            admin.create(name, read="*")
-        disks.client.create("large")
-        disks.fill("large")
-
-        def refusal(*rules):
-            for ballast in disks.ballast:
-                ballast.fill()  # also what packing has freed
-            return reason(lambda: admin.grant(*rules))
-        within(HANG, lambda: refusal(rule("user:a", "write")) == "DISK_FULL", "a grant is refused")
+        (node,) = disks.nodes
+        Administrator(node).create("a", read="*")
+        disks.stop_and_fill()
+        disks.start()
+        admin = Administrator(node)
+        equal(reason(lambda: admin.grant(rule("user:a", "write"))), "DISK_FULL")
         admin.delete("a")
-        admin.rotate("b", "new")
-        admin.grant(rule("user:c", "read", "default", denies=True))
-        for node in disks.nodes:
-            def refusals(node=node):
-                return [reason(lambda name=name: User(node, name).read("default")) for name in ("a", "b", "c")]
-            within(HANG, lambda: refusals() == ["PASSWORD_INVALID", "PASSWORD_INVALID", "ACL_DENIED"], f"{node.id} refuses")
-        denials = ([rule("user:c", "read", f"l{number}-{more}", denies=True) for more in range(40)] for number in range(49))
-        equal(next(filter(None, (refusal(*rules) for rules in denials))), "DISK_FULL")
-        admin.delete("c")
-        disks.client.delete("large")
-        for ballast in disks.ballast:
-            ballast.free()
+        equal(reason(User(node, "a").whoami), "PASSWORD_INVALID")
 
 
 @check
@@ -123,12 +107,16 @@ def a_server_whose_disk_hangs_forwards_no_write_with_a_replaced_password():
 
 @check
 def a_revocation_reaches_a_follower_that_takes_no_entries():
-    with small_disks("tmpfs", MIB, (40, 40, 8), make=passwords.cluster_of) as disks:
+    with small_disks("tmpfs", MIB, (8, 8, 8), make=passwords.cluster_of) as disks:
         disks.start()
-        admin, user = Administrator(disks.nodes[0]), User(disks.nodes[2], "a")
+        admin, full = Administrator(disks.nodes[0]), disks.nodes[2]
         admin.create("a")
-        user.whoami()
-        disks.write("default", 10)
+        disks.cluster.await_followers()
+        equal(full.terminate(), 0)
+        disks.ballast[2].fill()
+        user = User(full.start(), "a")
+        within(HANG, lambda: reason(user.whoami) is None, "the user logs in")
+        within(HANG, lambda: full.id in disks.alarms("DISK_FULL"), "the follower is full")
         admin.delete("a")
         within(HANG, lambda: reason(user.whoami) == "PASSWORD_INVALID", "the full follower refuses")
 

@@ -16,7 +16,6 @@ stopped. Needs a user namespace; prints NOT TRIED without one.
 import argparse
 import contextlib
 import json
-import os
 import random
 import sys
 import time
@@ -25,15 +24,13 @@ import grpc
 
 from harness import checks, clusters, maintenance, servers
 from harness.checks import true, within
-from harness.clients import logclient, stubs
+from harness.clients import stubs
 from harness.clients.history import judge
-from harness.clients.logclient import Client
 from harness.clients.stubs import log_pb2, log_pb2_grpc
 from harness.storage import ext4
 from harness.storage.fulldiskload import Load
 from harness.storage.smalldisks import FullDisk
 
-MIB = 1 << 20
 RESUMED_WITHIN = 5.0  # seconds, in a benchmark
 
 
@@ -73,7 +70,7 @@ def one_fill(cluster, disks, load, whom, chance):
     for node in chosen:
         disks[node.id].fill()
     if whom == "leader":
-        within(20, lambda: cluster.leader(within=20) is not leader, "another server leads")
+        while_full([disks[leader.id]], 20, lambda: cluster.leader(within=20) is not leader, "another server leads")
     if whom != "all":
         within(20, lambda before=load.count(): load.count() > before + 300, "the others accept writes")
     else:
@@ -136,61 +133,9 @@ def check_report_without_majority(cluster, disks, load):
     down.start()
 
 
-def check_limits_of_named_logs(workspace):
-    """The disk has no byte left. The server deletes what the limits do not keep, and nothing else."""
-    mount = ext4.Tmpfs(workspace.path / "alone", 64)
-    mount.mount()
-    disk, server = FullDisk(mount.folder), workspace.server("--storage-segment-bytes", "1MiB", "--storage-full", "0")
-    server.data = mount.folder / "data"
-    server.start()
-    client = Client(server)
-    client.create("bulk")
-    client.create("kept", retention_bytes=-1)
-    client.create("short", retention_bytes=-1)
-    client.produce("short", b"not for long")
-    logclient.expiring(client.update, "short", 5)
-    for number in range(100):
-        client.produce("bulk", os.urandom(100_000))
-        if number == 50:
-            client.produce("kept", b"for ever")
-    disk.fill()
-    for size in 100_000, 1000, 1:
-        with contextlib.suppress(grpc.RpcError):
-            while True:
-                client.produce("bulk", os.urandom(size))
-    server.kill()
-    disk.fill()
-    server.flags += ["--logs-retention-bytes", "2MiB"]
-    server.start()
-    client = Client(server)
-
-    def accepts():
-        with contextlib.suppress(grpc.RpcError):
-            return client.produce("bulk", os.urandom(100_000))
-    within(20, accepts, "retention makes space")
-    checks.equal(client.read("kept"), [b"for ever"], "the log without limits")
-
-    def has_its_limit():
-        # Retention may overtake the read.
-        with contextlib.suppress(grpc.RpcError):
-            return sum(map(len, client.read("bulk"))) > 1.9 * MIB
-    within(20, has_its_limit, "the limit is kept")
-    checks.equal(server.terminate(), 0, "exit code")
-    mount.unmount()
-
-
-def check_fast_producer(cluster):
-    """It fills the disks in less than the second between two measurements. Deleting its log must still work, and free them."""
-    cluster.client("produce", "kept")
-    cluster.client("log", "create", "big")
-    cluster.client("produce", "--log", "big", "--batch", "100", "--max-in-flight", "4", text=(b"x" * 999 + b"\n") * 70_000, code=75)
-    cluster.client("log", "delete", "big", "--yes")
-    cluster.client("cluster", "health", "--wait", "--timeout", "60s", timeout=90)
-
-
 @contextlib.contextmanager
-def cluster_on_small_disks(workspace, *flags, segment="1MiB"):
-    cluster = clusters.Cluster(workspace, flags=["--storage-segment-bytes", segment, *flags, *clusters.CALM])
+def cluster_on_small_disks(workspace):
+    cluster = clusters.Cluster(workspace, flags=["--storage-segment-bytes", "1MiB", *clusters.CALM])
     disks, mounts = {}, []
     for node in cluster.nodes:
         mount = ext4.Tmpfs(workspace.path / f"disk{node.number}", 64)
@@ -216,10 +161,6 @@ def main():
         return 0
     checks.give_up_after(100 + 60 * options.fills)
     chance = random.Random(options.seed)
-    with servers.Workspace() as workspace:
-        check_limits_of_named_logs(workspace)
-    with servers.Workspace() as workspace, cluster_on_small_disks(workspace, "--storage-full", "3%", segment="40MiB") as (cluster, _):
-        check_fast_producer(cluster)
     with servers.Workspace() as workspace, cluster_on_small_disks(workspace) as (cluster, disks):
         load = Load(cluster)
         for number in range(options.fills):

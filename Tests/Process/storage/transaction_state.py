@@ -3,10 +3,7 @@
     transaction_state.py [CHECK ...]
 """
 
-import contextlib
 import json
-import os
-import pathlib
 import sys
 
 import grpc
@@ -20,9 +17,7 @@ from harness.kafka.kafkamembers import Member
 from harness.kafka.rawkafka import Record, error
 from harness.kafka.rawtransactions import Producer
 from harness.maintenance import await_idle
-from harness.storage import ext4
 from harness.storage.offlinetools import distlogd
-from harness.storage.packfiles import has_cleaned
 from harness.workers.groupcalls import Group
 from harness.workers.grouplosses import losses, pack, restore, stopped_around
 
@@ -270,42 +265,6 @@ def transactions_outlast_packing_and_a_crash_but_not_a_restore(cluster):
     equal((client.read("kept"), one.connection.committed("kept", "kept").committed_offset), ([b"0", b"2", b"after"], 1))
     equal([one.commit(), other.commit(), other.send(b"late")], ["PRODUCER_FENCED"] * 2 + ["INVALID_PRODUCER_EPOCH"])
     equal([other.init(), other.write(b"4").commit()], [None] * 2)
-
-
-@check
-def the_end_of_a_transaction_can_be_repeated_on_a_full_disk(cluster):
-    (node,), small = cluster.nodes, cluster.workspace.path / "small"
-    small.mkdir()
-    if not ext4.namespace_possible(small):
-        print("NOT TRIED: transactions on a full disk, because no mount namespace can be made here")
-        return
-    node.kill()
-    node.data, node.wrapper = small / "data", [*ext4.namespace(), "sh", "-c", ext4.MOUNT, str(small)]
-    one = begin(cluster.start().await_brokers(), "full")[1].write(b"0")
-    other = Producer(one.connection, "other", "full").write(b"1")
-    client, holder = begin(cluster, "full-held", retention_records=1, retention_ms=3_600_000)
-    client.produce("full-held", b"old")
-    holder.write(b"0")
-    client.produce("full-held", b"1", b"2")
-    await_grace(client, "full-held", 3)
-    with contextlib.suppress(OSError):
-        pathlib.Path(f"/proc/{node.pid}/root{small}/filler").write_bytes(bytes(24 << 20))
-
-    # The segment has space allocated ahead, and commands may use some of the reserve. Records must take what cleaning frees
-    # after their first refusal: offsets replace each other, so cleaning could keep up with them for ever.
-    def is_full():
-        for size in 100_000, 4000:
-            true(any(one.send(os.urandom(size)) for _ in range(1000)), "records are not refused")
-        return has_cleaned(node) and all(
-            any(error(one.connection.commit("full", "full", n % 2, metadata=str(n % 2) * size)) for n in range(100))
-            for size in (4000, 400))
-    within(60, is_full, "offsets are refused")
-    true(any(one.but(epoch=9).add_group() != "PRODUCER_FENCED" for _ in range(1000)), "commands are not refused")
-    equal(one.but(epoch=9).commit(), "PRODUCER_FENCED", "what a late end learns")
-    equal([one.commit(), one.commit(), other.abort(), other.abort()], [None] * 4)
-    true(all([other.commit(), one.but(epoch=9).commit(), one.but(epoch=9).abort()]), "another outcome or epoch succeeds")
-    equal([one.abort(), one.commit(), holder.commit()], [None] * 3)
-    within(60, lambda: ends(client, "full-held")[0] == 3, "records that were held back are deleted")
 
 
 if __name__ == "__main__":

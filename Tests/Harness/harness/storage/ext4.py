@@ -72,18 +72,13 @@ class Tmpfs:
         _run("umount", str(self.folder))
 
 
-# Runs a server in a new namespace, on a tmpfs of 24 MiB of which 8 MiB are in use. $0 is the folder to mount on, and
-# the other arguments are the server's command.
-MOUNT = 'mount -t tmpfs -o size=24m,mode=700 tmpfs "$0" && head -c 8388608 /dev/zero >"$0/ballast" && exec "$@"'
-
-
 def namespace():
     return ["unshare", "--mount", "--map-root-user"]
 
 
 def namespace_possible(folder):
     try:
-        command = [*namespace(), "sh", "-c", MOUNT, str(folder), "true"]
+        command = [*namespace(), "mount", "-t", "tmpfs", "tmpfs", str(folder)]
         return subprocess.run(command, capture_output=True, timeout=60).returncode == 0
     except (OSError, subprocess.TimeoutExpired):
         return False

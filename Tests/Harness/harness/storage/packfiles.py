@@ -33,11 +33,5 @@ def status_of(server):
     return rpc.ClusterStub(Client(server).channel).GetStatus(pb.GetStatusRequest(), timeout=30)
 
 
-def has_cleaned(node):
-    """Whether a server has done what it can for its files."""
-    status = status_of(node)
-    return status.cleaning.startswith("waits") and status.cleaning_index >= status.applied_index
-
-
 def alarms(server):
     return [alarm.kind for alarm in status_of(server).alarms]

@@ -12,7 +12,7 @@ from harness import checks, clusters, servers
 from harness.clients import stubs
 from harness.clients.logclient import Client
 from harness.clients.stubs import log_pb2, log_pb2_grpc
-from harness.storage import ext4, packfiles
+from harness.storage import ext4
 
 MIB = 1 << 20
 LONG = checks.HANG  # seconds
@@ -91,9 +91,6 @@ class SmallDisks:
                 pass
             return len(self.alarms("DISK_FULL")) >= 2
         checks.within(LONG, is_full, "writes are refused")
-
-    def has_cleaned(self):
-        return all(map(packfiles.has_cleaned, self.nodes))
 
     def alarms(self, kind):
         status = log_pb2_grpc.ClusterStub(self.client.channel).GetStatus(log_pb2.GetStatusRequest(), timeout=30)
