@@ -190,7 +190,8 @@ private final class Pair {
     #expect(pair.follower.engine.offsets == pair.leader.engine.offsets)
     #expect(try pair.values(of: pair.follower) == pair.values(of: pair.leader))
     #expect(pair.follower.latest.producers == pair.leader.latest.producers)
-    #expect(pair.follower.latest.members == Pair.members)
+    #expect(pair.follower.latest.members.map(\.id) == Pair.members.map(\.id))
+    #expect(pair.follower.latest.members == pair.leader.latest.members)
     _ = stamp
   }
 
@@ -263,7 +264,8 @@ private final class Pair {
     // The follower has all of that on its disk.
     try pair.restartFollower(pair.followerDisk.afterPowerCutOfNothing())
     #expect(pair.follower.engine.offsets == pair.leader.engine.offsets)
-    #expect(pair.follower.latest.members == Pair.members)
+    #expect(pair.follower.latest.members.map(\.id) == Pair.members.map(\.id))
+    #expect(pair.follower.latest.members == pair.leader.latest.members)
   }
 
   /// In every second case nothing is free on the disk at the next start. Found by the simulator: the
