@@ -10,6 +10,7 @@ Each archive has the objects of a prefix, the data folder of its second owner, a
 # ci: --level 8
 # ci: --level 9
 # ci: --level 10
+# ci: --level 11
 
 import argparse
 import sys

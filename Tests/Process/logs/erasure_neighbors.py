@@ -17,7 +17,7 @@ from harness.clients.logclient import Client
 from harness.clients.stubs import log_pb2 as pb
 from harness.kafka import kafkas, rawkafka
 from harness.kafka.rawtransactions import Producer
-from harness.storage import releasedfolders
+from harness.storage import released_level_11, releasedfolders, remnants
 from harness.workers.groupcalls import Group, refused
 
 check = checks.Checks()
@@ -102,12 +102,15 @@ def backups_before_and_after_the_sweep_restore_to_the_same_records(workspace):
 
 @check
 def a_folder_of_the_last_release_is_swept(workspace):
-    level = releasedfolders.SCHEDULES
+    level = releasedfolders.FLOOR
     releasedfolders.unpack(f"level-{level}", workspace.path)
+    erased = [released_level_11.erased_value("recent11")]
+    equal(remnants.words_in(remnants.in_folder(erased, workspace.path / "data")), set(erased), "the erased value before its sweep")
     server, client = releasedfolders.start(workspace, "data", level)
     before = releasedfolders.content(server, client, level)
     erase(client, deleted=True, now=True)
     await_finish(client)
+    equal(remnants.in_folder(erased, server.data), {}, "the erased value after the sweep")
     after = releasedfolders.content(server, client, level)
     equal((after["logs"], after["order"]), (before["logs"], before["order"]))
     equal(server.terminate(), 0, "exit code")

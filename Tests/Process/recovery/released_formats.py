@@ -6,9 +6,9 @@
 Each archive in Tests/Fixtures/released has the folder, the backup, and what the release itself served from each.
 """
 
-# test: 10 => level_10_opens_whole
-# ci: 0 1 2 3 4 5 6 7 8 9 => level_0_opens_whole, level_9_opens_whole
-# long: => level_0_opens_whole, level_10_opens_whole
+# test: 11 => level_11_opens_whole
+# ci: 0 1 2 3 4 5 6 7 8 9 10 => level_0_opens_whole, level_10_opens_whole
+# long: => level_0_opens_whole, level_11_opens_whole
 
 import argparse
 import sys

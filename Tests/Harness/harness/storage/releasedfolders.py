@@ -11,7 +11,7 @@ from harness.clients.logclient import Client
 from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
 from harness.storage import (
     released_level_6 as level_6, released_level_7 as level_7, released_level_8 as level_8, released_level_9 as level_9,
-    released_level_10 as level_10,
+    released_level_10 as level_10, released_level_11 as level_11,
 )
 
 FIXTURES = servers.REPOSITORY / "Tests/Fixtures/released"
@@ -19,7 +19,7 @@ FIXTURES = servers.REPOSITORY / "Tests/Fixtures/released"
 CURSORS, NAMED_LOGS, STREAMS, PACKS, GROUPS, TRANSACTIONS, USERS, QUEUES, SCHEDULES, ERASURES = range(2, 12)
 FLOOR = ERASURES  # to which a server raises any lower level
 # What each level adds to the folder of the one before.
-ADDITIONS = {TRANSACTIONS: level_7, USERS: level_8, QUEUES: level_9, SCHEDULES: level_10}
+ADDITIONS = {TRANSACTIONS: level_7, USERS: level_8, QUEUES: level_9, SCHEDULES: level_10, ERASURES: level_11}
 
 
 def unpack(name, folder):
