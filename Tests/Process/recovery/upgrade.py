@@ -1,6 +1,6 @@
 """Starts this build on data folders that an earlier version has written.
 
-    upgrade.py --old FOLDER [name of a check...]
+    upgrade.py [--old FOLDER] [name of a check...]
 
 FOLDER has the programs of the earlier version; `make old VERSION=0.2.0` builds them and prints the folder. One server
 writes records, and is stopped or killed. The same is done with a cluster of three, if the earlier version supports
@@ -8,10 +8,8 @@ clusters. With this build all acknowledged records must be there at their offset
 another restart. The earlier version must read a folder of this build if it has the same feature level, and refuse it otherwise.
 """
 
-# no test: `make test-upgrade` runs it
+# more:
 
-import argparse
-import pathlib
 import subprocess
 import sys
 import types
@@ -21,8 +19,8 @@ from harness.clients import stubs
 from harness.clients.history import History, judge
 from harness.clients.logclient import Client
 from harness.clients.stubs import log_pb2, log_pb2_grpc
-from harness.storage.releasedfolders import FLOOR
-from harness.upgrades.releases import check_refusal, highest_level, use_programs
+from harness.upgrades.releases import check_refusal, highest_level, run_checks, use_programs
+from harness.upgrades.rolling import level
 
 check = checks.Checks()
 SMALL_SEGMENTS = ["--storage-segment-bytes", "1MiB"]
@@ -76,10 +74,11 @@ def upgrade_cluster(old, new, end):
             cluster.start()
             produce(cluster.leader(), cluster.root, history)
             checks.true(cluster.verify()["same"], "all servers have the same records")
+            reached = level(cluster)
             for node in cluster.nodes:
                 checks.equal(judge(history, clusters.read_all(node)), [], f"faults of {node.id}")
                 node.terminate()
-        if highest_level(old) < FLOOR:
+        if highest_level(old) < reached:
             check_refusal(cluster.nodes[0], old)
 
 
@@ -128,9 +127,4 @@ def the_earlier_version_reads_a_new_folder_or_leaves_it_alone(old, new):
 
 
 if __name__ == "__main__":
-    options = argparse.ArgumentParser()
-    options.add_argument("--old", required=True, type=pathlib.Path)
-    options.add_argument("names", nargs="*")
-    chosen = options.parse_args()
-    checks.give_up_after(600)
-    sys.exit(check.run(chosen.old.resolve(), pathlib.Path(servers.program("distlogd")).parent, only=chosen.names))
+    sys.exit(run_checks(check, 600, from_previous=True))

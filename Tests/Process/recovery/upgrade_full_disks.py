@@ -1,33 +1,31 @@
 """Disks that another program has filled pass from the previous release to this one, and back. A deletion frees them each time.
 
-    upgrade_full_disks.py --old FOLDER
+    upgrade_full_disks.py [--old FOLDER]
 """
 
-# no test: `make test-upgrade` runs it
+# more:
 
-import argparse
-import os
-import pathlib
 import sys
 
-from harness import checks, servers
+from harness import checks
 from harness.checks import within
 from harness.storage import ext4
 from harness.storage.smalldisks import LONG, MIB, small_disks
+from harness.upgrades.releases import run_checks, use_programs
 
 check = checks.Checks()
 
 
 def restart_on_full_disks(disks, programs):
     disks.stop_and_fill()
-    os.environ["DISTLOG_BIN_DIR"] = str(programs)
+    use_programs(programs)
     disks.start()
 
 
 @check
 def a_full_disk_keeps_its_reserve_through_an_upgrade_and_back(old, new):
     with small_disks("tmpfs", MIB, (24, 24, 24)) as disks:
-        os.environ["DISTLOG_BIN_DIR"] = old
+        use_programs(old)
         disks.start()
         for name in "quiet", "first", "second":
             disks.client.create(name)
@@ -45,14 +43,10 @@ def a_full_disk_keeps_its_reserve_through_an_upgrade_and_back(old, new):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--old", required=True)
-    options = parser.parse_args()
     if not ext4.inside_own_mounts(as_root=False):
         print("NOT TRIED: no tmpfs can be mounted here")
         return 0
-    checks.give_up_after(300)
-    return check.run(options.old, pathlib.Path(servers.program("distlogd")).parent)
+    return run_checks(check, 300, from_previous=True)
 
 
 if __name__ == "__main__":

@@ -5,29 +5,23 @@
 
 # no test: `make test-upgrade` runs it
 
-import argparse
-import os
-import pathlib
 import sys
 
-from harness import checks, servers
+from harness import checks
 from harness.checks import equal, true, within
 from harness.clients.logclient import Client
 from harness.clients.stubs import log_pb2
 from harness.storage import ext4
 from harness.storage.smalldisks import LONG, MIB, small_disks
+from harness.upgrades.releases import run_checks, use_programs
 
 check = checks.Checks()
-
-
-def use(programs):
-    os.environ["DISTLOG_BIN_DIR"] = str(programs)
 
 
 @check
 def full_folders_with_packs_open_and_a_deletion_frees_them(old, new):
     with small_disks("tmpfs", MIB, (24, 24, 24)) as disks:
-        use(old)
+        use_programs(old)
         disks.start()
         for name in "quiet", "gone", "busy":
             disks.client.create(name)
@@ -38,7 +32,7 @@ def full_folders_with_packs_open_and_a_deletion_frees_them(old, new):
         values = disks.write("busy", 6)
         disks.expect_everywhere("quiet", [b"first"])
         disks.stop_and_fill()
-        use(new)
+        use_programs(new)
         disks.start()
         disks.expect_everywhere("busy", values)
         disks.cluster.client("log", "delete", "busy", "--yes")
@@ -49,7 +43,7 @@ def full_folders_with_packs_open_and_a_deletion_frees_them(old, new):
 @check
 def dropped_records_are_fetched(old, new):
     with small_disks("tmpfs", MIB, (32, 32, 32)) as disks:
-        use(old)
+        use_programs(old)
         disks.start()
         full = disks.nodes[2]
         disks.client.update("", retention_bytes=2 * MIB, retain_for_cursors=log_pb2.TOGGLE_ON)
@@ -62,7 +56,7 @@ def dropped_records_are_fetched(old, new):
         for node in reversed(disks.nodes):
             equal(node.terminate(), 0, "exit code")
         disks.ballast[2].free()
-        use(new)
+        use_programs(new)
         disks.cluster.start()
         disks.expect_everywhere("", values)
         disks.expect_healthy()
@@ -71,11 +65,11 @@ def dropped_records_are_fetched(old, new):
 @check
 def an_upgrade_passes_with_too_little_room_for_a_reserve(old, new):
     with small_disks("tmpfs", MIB, (64, 64, 64)) as disks:
-        use(old)
+        use_programs(old)
         disks.start()
         values = disks.write("", 1)
         disks.stop_and_fill(leaving=MIB // 2)
-        use(new)
+        use_programs(new)
         disks.cluster.start()
         for node in disks.nodes:
             true(sum(path.stat().st_size for path in node.data.glob("logs/*/reserve*")) < MIB, "the reserve is incomplete")
@@ -88,16 +82,10 @@ def an_upgrade_passes_with_too_little_room_for_a_reserve(old, new):
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--old", required=True)
-    parser.add_argument("only", nargs="*")
-    options = parser.parse_args()
-    servers.POLICY = servers.OLD_POLICY
     if not ext4.inside_own_mounts(as_root=False):
         print("NOT TRIED: no tmpfs can be mounted here")
         return 0
-    checks.give_up_after(300)
-    return check.run(options.old, pathlib.Path(servers.program("distlogd")).parent, only=options.only)
+    return run_checks(check, 300)
 
 
 if __name__ == "__main__":

@@ -1,41 +1,55 @@
 """Chooses between the programs of an earlier release and those of this build."""
 
+import argparse
 import functools
 import os
+import pathlib
+from unittest import mock
 
 import grpc
 
-from harness import checks, clusters, servers
+from harness import checks, servers
 from harness.clients import stubs
 from harness.clients.stubs import log_pb2, log_pb2_grpc
 
 
-def use_programs(programs):
+def run_checks(check: checks.Checks, seconds: int, from_previous: bool = False) -> int:
+    """Runs the checks that the command line names, or all. Each gets the folders of the old and the new programs.
+    In a script `from_previous`, DISTLOG_PREVIOUS_DIR can replace `--old`."""
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--old", metavar="FOLDER", default=os.environ.get("DISTLOG_PREVIOUS_DIR") if from_previous else None)
+    parser.add_argument("names", nargs="*", metavar="CHECK")
+    options = parser.parse_args()
+    if not options.old:
+        wanted = "the previous release, with --old or DISTLOG_PREVIOUS_DIR" if from_previous else "an earlier release, with --old"
+        parser.error(f"name the folder with the programs of {wanted}; `make old VERSION=...` builds them")
+    old, new = pathlib.Path(options.old).resolve(), pathlib.Path(servers.program("distlogd")).parent
+    checks.give_up_after(seconds)
+    return check.run(old, new, only=options.names)
+
+
+def use_programs(programs: pathlib.Path) -> None:
+    """Servers and clients that start from now on are those of this folder."""
     servers.POLICY = servers.OLD_POLICY
     os.environ["DISTLOG_BIN_DIR"] = str(programs)
 
 
-def highest_level(programs):
-    """The feature level with which a new server of these programs begins. It leaves them in use."""
-    use_programs(programs)
-    return level_of_new_server(programs)
-
-
 @functools.cache
-def level_of_new_server(_programs):
+def highest_level(programs: pathlib.Path) -> int:
+    """The feature level with which a new server of these programs begins."""
     with servers.Workspace() as workspace:
-        server = workspace.server()
-        server.start()
+        with mock.patch.dict(os.environ):
+            use_programs(programs)
+            server = workspace.server().start()
         with stubs.channel(server.address, workspace.certificate("root")) as channel:
             try:
-                return log_pb2_grpc.ClusterStub(channel).GetStatus(
-                    log_pb2.GetStatusRequest(), timeout=clusters.LONG).feature_level
+                return log_pb2_grpc.ClusterStub(channel).GetStatus(log_pb2.GetStatusRequest(), timeout=checks.HANG).feature_level
             except grpc.RpcError as error:
                 checks.equal(error.code(), grpc.StatusCode.UNIMPLEMENTED, "the answer of a version without clusters")
                 return 0
 
 
-def check_refusal(server, old):
+def check_refusal(server: servers.Server, old: pathlib.Path) -> None:
     use_programs(old)
     try:
         server.start()
