@@ -6,10 +6,22 @@ made progress. So no step depends on time, and clients can leave work unfinished
 
 import json
 import pathlib
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from typing import Protocol
 
 from harness import checks, clusters
+from harness.storage.offlinetools import distlogd
 from harness.upgrades.releases import highest_level, use_programs
+
+
+class Clients(Protocol):
+    """Clients that work throughout an upgrade."""
+
+    def work(self) -> None:
+        """Returns once they have made progress."""
+
+    def audit(self) -> None:
+        """Finishes their work, and checks its results on all servers."""
 
 
 def restart(node: clusters.Node, programs: pathlib.Path) -> None:
@@ -65,3 +77,22 @@ def finish(cluster: clusters.Cluster, new: pathlib.Path, work: Callable[[], None
     work()
     replace(cluster.leader(), new)
     work()
+
+
+def upgrade_under(cluster: clusters.Cluster, old: pathlib.Path, new: pathlib.Path, loads: Sequence[Clients]) -> None:
+    """Takes all steps from the old programs to the new feature level, and audits the clients."""
+    def work() -> None:
+        for load in loads:
+            load.work()
+    upgrade_back_and_again(cluster, old, new, work)
+    finish(cluster, new, work)
+    for load in loads:
+        load.audit()
+
+
+def stop_and_verify(cluster: clusters.Cluster) -> None:
+    """All servers must have the same records, stop cleanly, and leave a sound folder."""
+    checks.true(cluster.verify()["same"], "all servers have the same records")
+    for node in cluster.nodes:
+        checks.equal(node.terminate(), 0, "exit code")
+        distlogd("verify", node.data)
