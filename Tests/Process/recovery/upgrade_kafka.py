@@ -38,7 +38,7 @@ class Orders:
         self._group: Group = Group()
         background.start_loop(functools.partial(self._group.member, 0, cluster))
         self._end_writer = background.start_loop(
-            functools.partial(self._writer.with_librdkafka, cluster, compression_type="zstd", linger_ms=100))
+            functools.partial(self._writer.with_librdkafka, cluster, compression_type="zstd", linger_ms=300))
 
     def work(self) -> None:
         """Returns once the group has read records that were sent after the call."""

@@ -44,7 +44,7 @@ class Transactor:
     def run(self, stop: threading.Event) -> None:
         """Aborts each third transaction."""
         number = 0
-        while not stop.wait(0.05):
+        while not stop.wait(0.1):
             number += 1
             self.begin()
             self.end(commits=number % 3 > 0)
