@@ -206,15 +206,13 @@ chaos: deps-bucket deps-test release ## real servers under all faults at once, u
 	  --old "$$(scripts/build/old.sh $(or $(VERSION),$(PREVIOUS)))"
 
 # A script with a fixed version needs the last one before the feature that it tests.
-test-upgrade: deps-test release ## upgrade from the previous release, or from VERSION, and go back; from 1.4 by mistake; from 1.0 with a full stop
-	$(SHIPPED) $(PYTHON) Tests/Process/recovery/upgrade.py \
-	  --old "$$(scripts/build/old.sh $(or $(VERSION),$(PREVIOUS)))"
-	$(SHIPPED) $(PYTHON) Tests/Process/recovery/upgrade.py \
-	  --old "$$(scripts/build/old.sh 1.4.0)" a_rolling_upgrade_that_skips_a_release_loses_nothing
-	$(SHIPPED) $(PYTHON) Tests/Process/recovery/upgrade.py \
-	  --old "$$(scripts/build/old.sh 1.0.0)"
-	$(SHIPPED) $(PYTHON) Tests/Process/recovery/upgrade_full_disks.py \
+test-upgrade: deps-test release ## beyond ci-more: a rolling upgrade with its time limits; one from 1.5 by mistake; one from 1.0 or VERSION with a full stop
+	DISTLOG_STRICT=1 $(SHIPPED) $(PYTHON) Tests/Process/recovery/upgrade_rolling.py \
 	  --old "$$(scripts/build/old.sh $(PREVIOUS))"
+	$(SHIPPED) $(PYTHON) Tests/Process/recovery/upgrade_skipping.py \
+	  --old "$$(scripts/build/old.sh 1.5.0)"
+	$(SHIPPED) $(PYTHON) Tests/Process/recovery/upgrade.py \
+	  --old "$$(scripts/build/old.sh $(or $(VERSION),1.0.0))"
 	$(SHIPPED) $(PYTHON) Tests/Process/recovery/upgrade_space.py \
 	  --old "$$(scripts/build/old.sh 1.0.0)"
 	$(SHIPPED) $(PYTHON) Tests/Process/kafka/kafka_backup.py \

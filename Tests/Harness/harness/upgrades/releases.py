@@ -20,9 +20,11 @@ def run_checks(check: checks.Checks, seconds: int, from_previous: bool = False) 
     parser.add_argument("--old", metavar="FOLDER", default=os.environ.get("DISTLOG_PREVIOUS_DIR") if from_previous else None)
     parser.add_argument("names", nargs="*", metavar="CHECK")
     options = parser.parse_args()
+    if not options.old and from_previous:
+        print("NOT TRIED: it needs the previous release's programs in --old or DISTLOG_PREVIOUS_DIR; `make ci-more` builds them")
+        return 0
     if not options.old:
-        wanted = "the previous release, with --old or DISTLOG_PREVIOUS_DIR" if from_previous else "an earlier release, with --old"
-        parser.error(f"name the folder with the programs of {wanted}; `make old VERSION=...` builds them")
+        parser.error("name the folder with the programs of an earlier release, with --old; `make old VERSION=...` builds them")
     old, new = pathlib.Path(options.old).resolve(), pathlib.Path(servers.program("distlogd")).parent
     checks.give_up_after(seconds)
     return check.run(old, new, only=options.names)
