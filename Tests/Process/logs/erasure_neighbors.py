@@ -105,7 +105,8 @@ def a_folder_of_the_last_release_is_swept(workspace):
     level = releasedfolders.FLOOR
     releasedfolders.unpack(f"level-{level}", workspace.path)
     erased = [released_level_11.erased_value("recent11")]
-    equal(remnants.words_in(remnants.in_folder(erased, workspace.path / "data")), set(erased), "the erased value before its sweep")
+    equal(remnants.words_in(remnants.in_folder(erased, workspace.path / "data")), set(erased),
+          "the erased value before its sweep")
     server, client = releasedfolders.start(workspace, "data", level)
     before = releasedfolders.content(server, client, level)
     erase(client, deleted=True, now=True)
