@@ -48,6 +48,13 @@ struct SimulatedNode {
   var slowness: UInt64 = 0
   /// The disk finishes no work until this simulated time.
   var stalledUntil: UInt64 = 0
+  /// When its disk was last slow or full during its work; nil if it never was.
+  var lastDiskFault: UInt64?
+  /// Whether the simulator has ever cut its power or interrupted one of its writes.
+  var mayBeTorn: Bool = false
+  var shortages: Shortages = Shortages()
+  /// The last entry of the newest state that this process has got from a leader, ahead of its own log.
+  var learnedIndex: UInt64 = 0
   /// When the clean stop of this process began.
   var stoppingSince: UInt64?
   /// The last entry with a record of the default log that this process has written and acknowledged.
@@ -132,6 +139,7 @@ struct SimulatedNode {
     lastCommit = 0
     (lastAnswered, heldCommands) = (0, [])
     lastTerm = 0
+    learnedIndex = 0
     timer = .max
     start = LogStart()
     isCheckingRetention = false

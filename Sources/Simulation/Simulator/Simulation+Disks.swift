@@ -16,6 +16,10 @@ enum DiskWork {
   /// Replaces unreadable entries by those of other nodes.
   case repair(file: String)
 
+  var installsSnapshot: Bool {
+    if case .jobs(let jobs) = self { jobs.contains(where: \.isInstallation) } else { false }
+  }
+
   /// Estimated number of disk calls that this work takes. A crash interrupts the work at one of them.
   var maxCalls: Int {
     if case .pack = self { return 64 }
@@ -38,8 +42,22 @@ extension Simulation {
 
   private mutating func beginDiskWork(_ node: Int) {
     guard !nodes[node].diskWork.isEmpty else { return }
+    noteDiskFault(node)
     let time = 80_000 + diskRandom.below(600_000 as UInt64) + nodes[node].slowness + leaderLag(node)
     queue.add(.diskDone(node: node, incarnation: nodes[node].incarnation), at: now + time)
+  }
+
+  private mutating func noteDiskFault(_ node: Int) {
+    if nodes[node].slowness > 0 || unusedBytes(node) ?? .max < Self.fullBytes {
+      nodes[node].lastDiskFault = now
+    }
+  }
+
+  /// Whether the simulator has lately slowed, stalled or filled a node's disk, or paused its process.
+  func hasHadDiskFault(_ node: Int) -> Bool {
+    let last: UInt64 = max(
+      nodes[node].lastDiskFault ?? 0, nodes[node].stalledUntil, nodes[node].pausedUntil)
+    return last > 0 && last + 2 * Plan.second > now
   }
 
   mutating func finishDiskWork(_ node: Int, _ incarnation: Int) {
@@ -50,6 +68,7 @@ extension Simulation {
         .diskDone(node: node, incarnation: incarnation), at: nodes[node].stalledUntil)
     }
     clock.set(now)
+    noteDiskFault(node)
     let work = nodes[node].diskWork.removeFirst()
     beginDiskWork(node)
     switch work {
@@ -94,6 +113,7 @@ extension Simulation {
   mutating func failed(_ node: Int, _ error: CommitLogError) {
     mix(99)
     nodes[node].hasFailedDisk = true
+    nodes[node].mayBeTorn = true
     switch error {
     case .io, .poisoned: break
     case .laterVersion where nodes[node].isOldVersion:

@@ -170,6 +170,7 @@ extension Simulation {
   mutating func disconnected(_ node: Int, _ incarnation: Int, from other: Int) {
     guard nodes[node].incarnation == incarnation, let replica = nodes[node].replica else { return }
     if postpone(.disconnected(node: node, incarnation: incarnation, from: other), node) { return }
+    noteBrokenConnection(to: other)
     carryOut(node, replica.handle(.disconnected(id(other)), at: instant))
     endTurn(node)
   }

@@ -21,6 +21,7 @@ extension Simulation {
 
   mutating func checkProgress() {
     queue.add(.progressCheck, at: now + Simulation.progressInterval)
+    watchShortages()
     checkAdmission()
     continueTrial()
     let healthy = healthyMajority ?? []
@@ -64,21 +65,25 @@ extension Simulation {
   }
 
   private func isHealthy(_ node: Int) -> Bool {
-    guard let core = nodes[node].replica?.core, !core.isFenced, !core.isInstalling else {
-      return false
-    }
+    guard nodes[node].isUp, !nodes[node].hasFailedDisk,
+      !nodes[node].diskWork.contains(where: \.installsSnapshot)
+    else { return false }
     return nodes[node].pausedUntil <= now && nodes[node].slowness == 0
       && nodes[node].stalledUntil <= now && nodes[node].stoppingSince == nil
-      && nodes[node].disk.faults.capacity == nil && hasRoom(node)
+      && nodes[node].disk.faults.capacity == nil && nodes[node].shortages.records <= now
       && nodes[node].disk.faults.failingCall == nil
   }
 
   // MARK: Doubt
 
-  /// Records the term of a node whose log may have lost its end before this start, so that the node is in doubt.
+  /// Records the term of a node whose log may have lost its end before this start, so that the node is in doubt. Doubt excuses
+  /// a lack of progress, so it must have a cause.
   mutating func noteDoubt(_ node: Int, wasInDoubt: Bool) {
     guard let core = nodes[node].replica?.core, core.isInDoubt, !wasInDoubt else { return }
     nodes[node].doubtTerm = core.hard.term
+    if !nodes[node].mayBeTorn, nodes[node].lastDiskFault == nil, !mayRot(node) {
+      oracle.fail("n\(node + 1) is in doubt about its log, which no fault has touched")
+    }
   }
 
   /// Whether a voter is lost for good, and the others cannot elect a leader until an operator runs `accept-loss` (rule 32).

@@ -95,11 +95,6 @@ extension Simulation {
     }
   }
 
-  /// Whether no write of the clients is too large for a node.
-  func hasRoom(_ node: Int) -> Bool {
-    !hasFiniteDisks || nodes[node].replica?.room.records ?? 0 > 32 << 10
-  }
-
   // MARK: The leader's state
 
   mutating func askForState(_ node: Int, _ request: StateRequest, of other: NodeID) {
@@ -120,6 +115,7 @@ extension Simulation {
     guard nodes[node].incarnation == incarnation, let replica = nodes[node].replica else { return }
     if postpone(.stateAnswered(node: node, incarnation: incarnation, state), node) { return }
     clock.set(now)
+    nodes[node].learnedIndex = max(nodes[node].learnedIndex, state?.position.index ?? 0)
     carryOut(node, replica.learned(state, at: instant))
     endTurn(node)
   }
@@ -144,12 +140,9 @@ extension Simulation {
   /// Checks that a disk with space to spare has its reserve in files, where the other program cannot take it.
   mutating func checkReserve(_ node: Int, _ replica: Replica<SimulatedDisk>) {
     checkStateIsCovered(node, replica)
-    let (disk, folder) = (nodes[node].disk, replica.engine.folder)
-    guard hasFiniteDisks, disk.space(of: folder).free > Self.fullBytes else { return }
-    let names: [String] = (try? disk.names(in: folder)) ?? []
-    let bytes: UInt64 = names.filter { ReserveName.number(of: $0) != nil }.compactMap {
-      try? disk.open(folder + "/" + $0).size()
-    }.reduce(0, +)
+    guard hasFiniteDisks, nodes[node].disk.space(of: replica.engine.folder).free > Self.fullBytes
+    else { return }
+    let bytes: Int = reserveBytes(node)
     if bytes < Self.fullBytes / 2 {
       oracle.fail("the reserve of n\(node + 1) has only \(bytes) bytes")
     }
@@ -166,7 +159,7 @@ extension Simulation {
   ) {
     let engine = replica.engine
     // A pack stands beside its segment if an error has interrupted the step. A sweep may let a file grow.
-    guard run.fetched == nil, replica.applied.erasures.lastSweep == 0, run.mayKeepSegments,
+    guard run.fetched == nil, sweeps == nil || replica.applied.erasures.lastSweep == 0, run.mayKeepSegments,
       !mayRot(node),
       engine.evictedThrough >= nodes[node].evicted,
       engine.lastPacked < engine.firstIndex, storedBytes(replica) > before

@@ -34,6 +34,7 @@ extension Simulation {
       return
     }
     clock.set(now)
+    noteStateGrowth()
     let creation: LogRequest = LogRequest(StateKind.log, .create(LogSettings(), ifNotExists: true))
     for command in [.changeLog(creation)]
       + (0..<4).compactMap({ command(kind, $0, replica.latest) })
@@ -106,7 +107,9 @@ extension Simulation {
       oracle.fail("the state of n\(node + 1) has \(bytes) bytes, but is taken for at most \(most)")
     }
     let held: UInt64 = replica.engine.reserve.held.checkpoint
-    if nodes[node].disk.space(of: replica.engine.folder).free > Self.fullBytes, !replica.plansAhead,
+    // A full follower may size its reserve for the leader's state, until it has reached that.
+    let isAhead: Bool = nodes[node].learnedIndex > replica.applied.position.index
+    if nodes[node].disk.space(of: replica.engine.folder).free > Self.fullBytes, !isAhead,
       held + replica.ledger.debt < 2 * bytes
     {
       oracle.fail("n\(node + 1) has reserved \(held) bytes for a state of \(bytes)")

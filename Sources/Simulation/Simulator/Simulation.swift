@@ -54,6 +54,8 @@ package struct Simulation {
   /// For each node, the simulated time at which its full disk gets free space again; `.max` if the disk is not full.
   var spaceReturns: [UInt64]
   var progress = ProgressWatch()
+  /// The last committed entry when `watchShortages` last ran.
+  var watchedCommit: UInt64 = 0
   /// For each node, whether the durable end of its log was damaged and it has not started since.
   var damaged: [Bool]
   /// The only node whose files may be damaged while it runs; nil before the first damage.
@@ -326,6 +328,7 @@ package struct Simulation {
     if case .io = error {
       // This is an injected disk error. The node starts again.
       nodes[node].disk = nodes[node].disk.afterPowerCut(.all, &diskRandom)
+      nodes[node].mayBeTorn = true
       queue.add(.start(node: node), at: now + 50_000_000)
       return
     }
@@ -375,6 +378,7 @@ package struct Simulation {
   mutating func stop(_ node: Int, power: Bool) {
     guard nodes[node].isUp else { return }
     if let work = nodes[node].diskWork.first, let replica = nodes[node].replica {
+      nodes[node].mayBeTorn = true
       let calls = nodes[node].disk.calls
       nodes[node].disk.faults.powerOffAfter = calls + diskRandom.below(work.maxCalls)
       switch work {
@@ -404,6 +408,7 @@ package struct Simulation {
     let fate = CrashFate.allCases[diskRandom.below(4)]
     note("n\(node + 1) loses power; kept unsynced writes: \(fate)")
     nodes[node].disk = nodes[node].disk.afterPowerCut(fate, &diskRandom)
+    nodes[node].mayBeTorn = true
   }
 
   mutating func setTimer(_ node: Int) {

@@ -19,9 +19,6 @@ extension Replica {
 
   package var ledger: SpaceLedger { space.ledger }
 
-  /// Whether the reserve may be sized for the leader's state, and not for this server's.
-  package var plansAhead: Bool { space.plannedAhead != nil }
-
   /// What this server may still store.
   @inline(__always) package var room: Room { diskQueue.isBlocked ? .nothing : space.ledger.room }
 

@@ -235,7 +235,11 @@ extension Simulation {
     if bucket.localBytes != nil, verdict.acknowledged == acknowledged {
       return "writes do not resume"
     }
-    let isIdle: Bool = leader.flatMap { nodes[$0].uploader?.status(at: instant) }?.phase == .current
+    // The uploader's word is not enough: a restore point must have all committed records.
+    let saved: Int = Int(checker.committed.last(where: \.isRestorePoint)?.lastIndex ?? 0)
+    let isIdle: Bool =
+      leader.flatMap { nodes[$0].uploader?.status(at: instant) }?.phase == .current
+      && !oracle.committed.dropFirst(saved).contains { FrameKind(rawValue: $0.kind).hasRecords }
     guard isIdle || checker.committed[known...].contains(where: \.isRestorePoint) else {
       return "no restore point"
     }

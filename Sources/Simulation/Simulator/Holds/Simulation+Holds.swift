@@ -69,7 +69,9 @@ extension Simulation {
     of node: Int, _ leader: Replica<SimulatedDisk>, _ clients: HoldClients
   ) {
     let stuck: [Int] = others(node).filter { other in
-      guard let replica = nodes[other].replica, replica.room.records == 0 else { return false }
+      guard let replica = nodes[other].replica, let unused = unusedBytes(other),
+        unused < Self.fullBytes, unused + reserveBytes(other) < Self.fullBytes
+      else { return false }
       return leader.engine.bytes(after: replica.core.log.lastIndex) ?? .max > Self.fullBytes
     }
     let down: [Int] = others(node).filter { !nodes[$0].isUp }

@@ -19,7 +19,7 @@ final class QueueCall: AppendCaller {
     let term: UInt64
     let applied: UInt64
     /// Whether the disks had half of their margin left.
-    let hadRoom: Bool
+    var hadRoom: Bool = true
     /// Whether the server had only the checked changes of the queue.
     let wasCurrent: Bool
   }

@@ -95,8 +95,6 @@ struct QueueClients {
       call.arrival = QueueCall.Arrival(
         server: leader, time: now, clusterTime: known, term: leader.core.hard.term,
         applied: leader.applied.position.index,
-        hadRoom: leader.takesCommands
-          && leader.answer(to: SpaceRequest(.advance, state: 1)) == .now,
         wasCurrent: call.work == nil && queue.map { checker.isCurrent($0, on: leader) } == true)
       if let queue, let request = call.work { book.noteFeeds(of: request, in: queue, at: now) }
       if let request = call.work, request.purpose != .extend {

@@ -12,11 +12,11 @@ extension Simulation {
   mutating func useQueues() {
     queue.add(.queues, at: now + QueueClients.interval)
     clock.set(now)
+    watchShortages()
     if let leader,
       max(nodes[leader].pausedUntil, nodes[leader].stalledUntil) > now || nodes[leader].slowness > 0
         || mayRot(leader)
-        || nodes[leader].replica?.takesCommands == false
-        || nodes[leader].replica?.answer(to: SpaceRequest(.add)) == .no
+        || nodes[leader].replica?.core.canPropose == false || mayLackSpace(leader, for: \.records)
     {
       noteTrouble(until: now + QueueClients.interval)
     }
@@ -32,6 +32,7 @@ extension Simulation {
     }
     let node: Int = number(leader.id)
     for call in calls where nodes[node].replica === leader {
+      call.arrival?.hadRoom = hasRoomForCommands(node, leader)
       switch call.request.take() {
       case .append(let batch)?: carryOut(node, leader.append(batch, at: instant))
       case .command(let command)?:
@@ -42,6 +43,12 @@ extension Simulation {
       if named.random.oneIn(3) { endTurn(node) }
     }
     endTurn(node)
+  }
+
+  /// Whether a leader must take commands: the disks have the space, or it says so itself. Its word can only withdraw an excuse.
+  private func hasRoomForCommands(_ node: Int, _ leader: Replica<SimulatedDisk>) -> Bool {
+    !mayLackSpace(node, for: \.commands)
+      || leader.takesCommands && leader.answer(to: SpaceRequest(.advance, state: 1)) == .now
   }
 
   mutating func answered(_ call: QueueCall, _ outcome: CommandOutcome) {
@@ -100,7 +107,7 @@ extension Simulation {
   }
 
   private var hasStateStoppedCommands: Bool {
-    leader.flatMap { nodes[$0].replica }?.takesCommands == false
+    leader.map { mayLackSpace($0, for: \.commands) } == true
       && plan.steps.contains { if case .growState = $0.fault { true } else { false } }
   }
 

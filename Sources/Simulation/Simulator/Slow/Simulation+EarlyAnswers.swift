@@ -81,8 +81,10 @@ extension Simulation {
       oracle.fail(
         "n\(node + 1) still leads, but has no room for entry \(index), which it has answered")
     }
-    let hasGivenUp: Bool =
-      !isLeader(node) && (isFull || replica.isDiskStalled || replica.diskFailure != nil)
+    // Its own word is not enough: the simulator must have caused the fault.
+    let hasFault: Bool =
+      nodes[node].hasFailedDisk || (isFull || replica.isDiskStalled) && hasHadDiskFault(node)
+    let hasGivenUp: Bool = !isLeader(node) && hasFault
     if !hasGivenUp, replica.answeredAhead ?? 0 < index {
       oracle.fail("a read from n\(node + 1) would miss entry \(index), which it has answered")
     }
@@ -98,10 +100,11 @@ extension Simulation {
       last.index > index
     else { return }
     let bytes: Int = unstored.reduce(0) { $0 + $1.frameBytes }
-    if bytes > replica.window {
+    // The reserve for entries is at most a quarter of `storage.full`, and the window half of that.
+    let window: Int = Int(min(replica.window, UInt64(Self.fullBytes / 8)))
+    if bytes > window {
       oracle.fail(
-        "n\(node + 1) has \(bytes) uncommitted or unwritten bytes, with a window of \(replica.window)"
-      )
+        "n\(node + 1) has \(bytes) uncommitted or unwritten bytes, with a window of \(window)")
     }
   }
 

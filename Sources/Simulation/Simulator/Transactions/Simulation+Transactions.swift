@@ -22,6 +22,7 @@ extension Simulation {
     let running: [Replica<SimulatedDisk>] = nodes.compactMap {
       $0.pausedUntil <= now ? $0.replica : nil
     }
+    watchShortages()
     checkTransactions(on: running)
     let calls: [TransactionCall] = transactions?.step(running, hasFaults: !isHealed, at: now) ?? []
     for call in calls {
@@ -31,7 +32,7 @@ extension Simulation {
       note(
         "n\(node + 1) gets \(call.step) of \(call.id), client \(call.client), \(call.connection.stamp)"
       )
-      if hasFiniteDisks, !hasLostSpace, server.spaceShortage == nil,
+      if hasFiniteDisks, !hasLostSpace, !mayLackMajority(node),
         let found = server.latest.transactions[call.id]
       {
         call.hasAllowance = found.isOpen && found.head.stamp == call.producer
