@@ -71,10 +71,7 @@ struct RunReport: Codable {
   var faults = 0
   var proposed = 0
   var acknowledged = 0
-  var changes = 0
-  var trims = 0
-  var snapshots = 0
-  var packed = 0
-  var fetches = 0
+  /// As in `Simulation.Verdict.allCounts`.
+  var counts: [String: Int] = [:]
   var cpuSeconds = 0.0
 }

@@ -17,14 +17,33 @@ import Simulator
   @Option(help: "The first seed.") var seed: UInt64 = 1
   @Option(help: "Number of seeds.") var seeds: UInt64 = 1
   @Option(help: "Number of voters, 3 or 5 (default: depends on the seed).") var nodes: Int?
-  @Option(help: "Length of each run in simulated seconds, at least 5.") var seconds: UInt64 = 60
+  @Option(
+    name: .customLong("seconds"),
+    help: "Length of each run in simulated seconds, at least 5 (default: 60, for mutants 20).")
+  var length: UInt64?
   @Option(help: "Fault profile: \(Profile.allCases.map(\.rawValue).joined(separator: ", ")).")
   var profile: String?
+  @Option(help: "The profile whose faults a profile with clients of its own runs under.")
+  var faults: String?
+  @Option(
+    help:
+      "Only these features, and those that the profile always has, separated by commas: \(Feature.allCases.map(\.name).joined(separator: ", "))."
+  )
+  var features: String?
+  @Flag(help: "Skip the seeds that add no profile or feature, and fail unless all are met.")
+  var cover: Bool = false
   @Option(help: "Number of runs in parallel.") var jobs = 2
   @Option(help: "Run this mutant (a deliberate bug, see --list-mutants) until it is detected.")
   var mutant: String?
   @Flag(help: "Run all mutants. Each must be detected within --seeds runs.")
   var mutants = false
+  @Option(help: "With --mutants: the number of parts into which they are divided.")
+  var parts: Int = 1
+  @Option(help: "With --mutants: the part to run, from 1.") var part: Int = 1
+  @Option(help: "File with the seed that each mutant is tried on first.")
+  var mutantSeeds: String = "Tests/Process/simulator/mutant-seeds.txt"
+  @Flag(help: "Write the seeds that have detected the mutants to that file.")
+  var record: Bool = false
   /// Set in the child processes that this program starts.
   @Flag(help: .private) var isChild = false
   @Flag(help: "List the mutants.") var listMutants = false
@@ -40,6 +59,9 @@ import Simulator
   @Option(help: "Run the first seed this many times, and compare the trace hashes.")
   var `repeat` = 1
 
+  var seconds: UInt64 { length ?? (mutants || mutant != nil ? 20 : 60) }
+  private var featureNames: [String]? { features?.split(separator: ",").map(String.init) }
+
   func validate() throws {
     guard seeds >= 1, jobs >= 1, seconds >= 5, `repeat` >= 1 else {
       throw ValidationError(
@@ -51,12 +73,25 @@ import Simulator
     if let profile, Profile(rawValue: profile) == nil {
       throw ValidationError("there is no profile \(profile); --help lists them")
     }
+    if let faults { try validate(faults: faults) }
+    if let name = featureNames?.first(where: { Feature(name: $0) == nil }) {
+      throw ValidationError("there is no feature \(name); --help lists them")
+    }
+    guard part >= 1, part <= parts else { throw ValidationError("--part must be 1 to --parts") }
     if Mutant.available.isEmpty, mutant != nil || mutants || listMutants {
       throw ValidationError(
         "this build has no mutants; build with `make sim`, or with -Xswiftc -DDISTLOG_MUTANTS")
     }
     if let mutant, Mutant(rawValue: mutant) == nil {
       throw ValidationError("there is no mutant \(mutant); --list-mutants lists them")
+    }
+  }
+
+  private func validate(faults name: String) throws {
+    let own: Profile? =
+      profile.flatMap(Profile.init) ?? mutant.flatMap(Mutant.init)?.needs.profile
+    guard let own, let faults = Profile(rawValue: name), own.mayBorrow(faults) else {
+      throw ValidationError("--faults needs a --profile that can run under the faults of \(name)")
     }
   }
 
@@ -68,7 +103,8 @@ import Simulator
     } else if let plan {
       try replay(plan)
     } else if mutants {
-      try testMutants(Mutant.allCases)
+      try testMutants(
+        Mutant.allCases.enumerated().filter { $0.offset % parts == part - 1 }.map(\.element))
     } else if traceFrom != nil {
       // Runs in this process and not in a child, so that the trace is printed while the run goes on.
       printLine("\(Case(options(seed)).run(tracing: options(seed)))")
@@ -76,6 +112,8 @@ import Simulator
       try testMutants([mutant])
     } else if `repeat` > 1 {
       try compare()
+    } else if cover {
+      try coverAll()
     } else {
       try search()
     }
@@ -83,9 +121,11 @@ import Simulator
 
   func options(_ seed: UInt64) -> Simulation.Options {
     var options = Simulation.Options(seed: seed)
-    options.nodes = nodes ?? (seed % 2 == 0 ? 3 : 5)
+    options.nodes = nodes ?? options.nodes
     options.duration = seconds * 1_000_000_000
     options.profile = profile.flatMap(Profile.init)
+    options.faults = faults.flatMap(Profile.init)
+    options.features = featureNames?.compactMap(Feature.init(name:))
     options.mutant = mutant.flatMap(Mutant.init)
     options.ignoresSync = syncLies
     if let traceFrom {
@@ -100,21 +140,21 @@ import Simulator
     var all = ["--seconds", "\(seconds)"]
     if let nodes { all += ["--nodes", "\(nodes)"] }
     if let profile { all += ["--profile", profile] }
+    if let faults { all += ["--faults", faults] }
+    if let features { all += ["--features", features] }
     if let mutant { all += ["--mutant", mutant] }
     if syncLies { all.append("--sync-lies") }
     return all
   }
 
-  /// Runs the plan, or one seed after another. With a mutant (a deliberate bug), stops when a run detects it.
+  /// Runs the plan, or one seed after another.
   private func runAsChild() throws {
     if let plan {
       return try ChildReport.ended(report(try PlanFile.read(plan).options)).print()
     }
     for seed in seed..<seed + seeds {
       try ChildReport.began(seed: seed).print()
-      let report = report(options(seed))
-      try ChildReport.ended(report).print()
-      if report.breach != nil, mutant != nil { return }
+      try ChildReport.ended(report(options(seed))).print()
     }
   }
 
@@ -125,9 +165,7 @@ import Simulator
     return RunReport(
       seed: options.seed, text: verdict.description, breach: verdict.breach, kind: verdict.kind,
       traceHash: verdict.traceHash, events: verdict.events, faults: verdict.faults,
-      proposed: verdict.proposed, acknowledged: verdict.acknowledged, changes: verdict.changes,
-      trims: verdict.trims, snapshots: verdict.snapshots, packed: verdict.packed,
-      fetches: verdict.fetches,
+      proposed: verdict.proposed, acknowledged: verdict.acknowledged, counts: verdict.allCounts,
       cpuSeconds: Double(clock() - before) / Double(CLOCKS_PER_SEC))
   }
 

@@ -18,20 +18,44 @@ extension DistlogSim {
       let first = seed + UInt64(number) * DistlogSim.chunk
       try run(first..<min(seed + seeds, first + DistlogSim.chunk)) { report in
         progress.withLock { progress in
-          progress.total.add(report, seconds: seconds)
+          progress.total.add(report, Draws(options(report.seed)), seconds: seconds)
           if report.breach != nil { progress.failed.append(report) }
           if report.breach != nil || seeds == 1 { printLine(report.text) }
         }
       }
     }
     let done = progress.withLock { $0 }
-    printLine(done.total.text(took: ContinuousClock.now - began, seconds: seconds))
+    try conclude(done.total, failed: done.failed, took: ContinuousClock.now - began)
+  }
+
+  /// Runs only those of the seeds that draw a profile or feature whose events no earlier run has met. Fails if some stay unmet.
+  func coverAll() throws {
+    let began: ContinuousClock.Instant = .now
+    var total: Total = Total()
+    var failed: [RunReport] = []
+    for seed in seed..<seed + seeds {
+      let draws: Draws = Draws(options(seed))
+      guard total.coverage.mayGain(from: draws) else { continue }
+      try run(seed..<seed + 1) { report in
+        total.add(report, draws, seconds: seconds)
+        guard report.breach != nil else { return }
+        failed.append(report)
+        printLine(report.text)
+      }
+    }
+    try conclude(total, failed: failed, took: ContinuousClock.now - began)
+    guard total.coverage.unmet.isEmpty else { throw ExitCode(10) }
+  }
+
+  private func conclude(_ total: Total, failed: [RunReport], took: Duration) throws {
+    if seeds > 1 { printLine(total.coverage.text) }
+    printLine(total.text(took: took, seconds: seconds))
     if shrink, !syncLies {
-      for report in done.failed.prefix(DistlogSim.maxShrunk) { try shrinkPlan(report) }
+      for report in failed.prefix(DistlogSim.maxShrunk) { try shrinkPlan(report) }
     }
     // With `syncLies`, at least one run must fail.
-    guard (done.total.breaches > 0) == syncLies else { throw ExitCode(10) }
-    guard done.total.uncounted.isEmpty || profile == "calm" || syncLies else { throw ExitCode(10) }
+    guard (total.breaches > 0) == syncLies else { throw ExitCode(10) }
+    guard total.uncounted.isEmpty || profile == "calm" || syncLies else { throw ExitCode(10) }
   }
 
   /// Calls `body` with each number below `count`, on `jobs` threads. Stops at an error, and throws it.

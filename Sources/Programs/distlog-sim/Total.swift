@@ -1,3 +1,5 @@
+import Simulator
+
 /// The sum of all run reports.
 struct Total {
   /// A run counts only with at least this many append requests per simulated second. Clients send over 100, but pause
@@ -11,24 +13,16 @@ struct Total {
   var events = 0
   var proposed = 0
   var acknowledged = 0
-  var changes = 0
-  var trims = 0
-  var snapshots = 0
-  var packed = 0
-  var fetches = 0
   var faults = 0
   var cpuSeconds = 0.0
+  var coverage: Coverage = Coverage()
 
-  mutating func add(_ report: RunReport, seconds: UInt64) {
+  mutating func add(_ report: RunReport, _ draws: Draws, seconds: UInt64) {
+    coverage.add(report, draws)
     runs += 1
     events += report.events
     proposed += report.proposed
     acknowledged += report.acknowledged
-    changes += report.changes
-    trims += report.trims
-    snapshots += report.snapshots
-    packed += report.packed
-    fetches += report.fetches
     faults += report.faults
     cpuSeconds += report.cpuSeconds
     if report.breach != nil {
@@ -48,7 +42,7 @@ struct Total {
     let examples = seeds.isEmpty ? "" : " (seeds \(seeds)\(uncounted.count > 10 ? ", ..." : ""))"
     return
       "\(runs) runs, \(breaches) with a breach, \(uncounted.count) with too few requests or faults\(examples); \(acknowledged) of \(proposed) requests acknowledged, "
-      + "\(faults) faults, \(changes) membership changes, \(trims) log start moves, \(snapshots) snapshots, \(packed) segments packed, \(fetches) fetches, \(events) events, \(Int(rate)) per CPU second; "
+      + "\(faults) faults, \(events) events, \(Int(rate)) per CPU second; "
       + "\(rounded(hours)) cluster-hours in \(Int(wall.rounded())) s, "
       + "\(rounded(cpuSeconds / Double(max(1, runs)))) s of CPU time per run"
   }

@@ -8,6 +8,8 @@ package struct Case: Codable, Equatable, Sendable {
   /// Length of the run in simulated nanoseconds.
   package var duration: UInt64
   package var profile: Profile
+  package var faults: Profile
+  package var features: [Feature]
   package var mutant: Mutant?
   package var ignoresSync: Bool
   package var plan: Plan
@@ -18,7 +20,9 @@ package struct Case: Codable, Equatable, Sendable {
     seed = options.seed
     nodes = options.nodes
     duration = options.duration
-    profile = simulation.verdict.profile
+    profile = simulation.draws.profile
+    faults = simulation.draws.faults
+    features = simulation.draws.features
     mutant = options.mutant
     ignoresSync = options.ignoresSync
     plan = simulation.plan
@@ -29,6 +33,8 @@ package struct Case: Codable, Equatable, Sendable {
     options.nodes = nodes
     options.duration = duration
     options.profile = profile
+    options.faults = faults
+    options.features = features
     options.mutant = mutant
     options.ignoresSync = ignoresSync
     options.plan = plan

@@ -37,7 +37,7 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
   case topics
   /// Compacted logs and all their readers, under the faults of another profile: `KeyedClients`.
   case compaction
-  /// The same with transactional producers: `TransactionClients`. One run in seven has the faults of `history`.
+  /// The same with transactional producers: `TransactionClients`.
   case transactions
   /// The clients of `compaction` or `transactions`, with a bucket whose store fails: `SimulatedBucket`.
   case bucket
@@ -47,24 +47,19 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
   case slow
   /// Hanging disks and stopping servers, during changes of the members and of the leader.
   case sick
-  /// Queues with their producers, workers and operator, under the faults of another profile: `QueueClients`. One run in four has those of `history`, and one a bucket.
+  /// Queues with their producers, workers and operator, under the faults of another profile: `QueueClients`.
   case queues
   /// A backlog of jobs that workers must finish while the disks stay full: `Backlog`.
   case drain
   /// Queues on servers that all restart, a minority with wrong clocks. Delays and windows are judged by the true time.
   case skew
-  /// Guards, ids and histories, under the faults of another profile: `GuardClients`. One run in four has those of `history`, and one a bucket.
+  /// Guards, ids and histories, under the faults of another profile: `GuardClients`.
   case guards
   /// An idle cursor fills all disks, or those of a minority that then cannot catch up: `HoldClients`.
   case holds
 
   var hasQueues: Bool { self == .queues || self == .drain || self == .skew }
   var hasKeyedLogs: Bool { self == .compaction || self == .transactions || self == .bucket }
-
-  func hasBucket(seed: UInt64) -> Bool {
-    self == .bucket
-      || (self == .guards || self == .queues && seed >= 2_000_000_000) && seed / 2 % 4 == 3
-  }
 
   /// Whether it adds clients, which need the latest feature level, to the faults of another profile.
   var addsClients: Bool {
@@ -73,37 +68,45 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
       || hasKeyedLogs
   }
 
-  /// Picks the faults of the servers for a profile that adds clients.
-  static func underGroups(_ random: inout SeededRandom) -> Profile {
-    let choices: [Profile] =
-      allCases.filter { ![.calm, .history, .prefix, .slow, .sick].contains($0) && !$0.addsClients }
-      + [
-        .all, .all, .trims, .space,
-      ]
-    return choices[random.below(choices.count)]
+  /// Whether it has no faults of its own, and runs under those of another profile.
+  var borrowsFaults: Bool { addsClients && ![.drain, .skew, .holds].contains(self) }
+
+  /// Whether it can run under the faults of `other`.
+  package func mayBorrow(_ other: Profile) -> Bool {
+    if other == .history { return self == .transactions || self == .queues || self == .guards }
+    return borrowsFaults && !other.addsClients && other != .prefix && other != .sick
   }
 
-  /// Picks a profile by seed. Profiles that need a rare combination of faults are listed more than once.
-  static func chosen(for seed: UInt64, _ random: inout SeededRandom) -> Profile {
-    if seed % 41 < 3, seed >= 2_500_000_000 { return .guards }
-    if seed % 43 < 2, seed >= 2_500_000_000 { return .holds }
-    if seed % 37 < 2, seed >= 2_100_000_000 { return seed % 37 == 0 ? .drain : .skew }
-    if seed % 31 < 4, seed >= 2_000_000_000 { return .queues }
-    // Seeds that have failed before there was this profile keep theirs.
-    if seed % 7 == 6, !(100_000..<4_000_000).contains(seed) { return .space }
-    if seed % 17 == 16, !(100_000..<4_000_000).contains(seed) { return .producers }
-    if seed % 19 == 18, seed >= 8_000_000 { return .topics }
-    if seed % 13 == 9, !(100_000..<10_000_000).contains(seed) { return .compaction }
-    if seed % 11 == 7, seed > 1_000, !(100_000..<10_000_000).contains(seed) { return .transactions }
-    if seed % 9 == 4, seed >= 100_000_000 { return .bucket }
-    if seed % 23 < 3, seed >= 1_800_000_000 { return .slow }
-    if seed % 29 < 3, seed >= 1_900_000_000 { return .sick }
-    let choices: [Profile] = [
-      .net, .crash, .disk, .leader, .all, .all, .elections, .elections, .figure8, .reads, .torn,
-      .gone, .late, .rot, .clocks,
-      .members, .members, .trims, .trims, .links,
-    ]
-    return choices[random.below(choices.count)]
+  /// The profiles that seeds draw.
+  package static let withFaults: [Profile] = allCases.filter { $0 != .calm }
+
+  /// The count of a verdict that shows this profile at work.
+  package var count: String {
+    switch self {
+    case .calm: "acknowledged requests"
+    case .net, .crash, .disk, .leader, .all, .elections, .figure8, .gone, .late, .links:
+      "new leaders"
+    case .reads: "linearizable reads"
+    case .torn: "starts in doubt"
+    case .clocks: "log start moves"
+    case .rot: "repairs"
+    case .members: "membership changes"
+    case .trims: "snapshots"
+    case .history: "returns to earlier states"
+    case .space: "writes refused for space"
+    case .groups: "group outputs"
+    case .producers: "Kafka batches"
+    case .topics: "partition trims"
+    case .compaction: "removed records"
+    case .transactions: "transactions"
+    case .bucket: "restores"
+    case .prefix: "take-overs"
+    case .slow: "trials"
+    case .sick: "removals judged"
+    case .queues, .drain, .skew: "jobs"
+    case .guards: "guarded writes judged"
+    case .holds: "holds judged"
+    }
   }
 }
 
@@ -111,18 +114,8 @@ extension Plan {
   static let second: UInt64 = 1_000_000_000
 
   /// Plans faults for `nodes` voters over `duration` nanoseconds. The last 4 s have no faults.
-  init(
-    _ profile: Profile, nodes: Int, duration: UInt64, leadersMayLag: Bool, hasBucket: Bool,
-    random: inout SeededRandom
-  ) {
-    let hasTrials: Bool = profile == .slow
-    var profile: Profile = profile
-    let borrowsFaults: Bool = profile.addsClients && ![.drain, .skew, .holds].contains(profile)
-    if leadersMayLag, borrowsFaults, random.oneIn(4) { profile = .slow }
-    if profile.hasKeyedLogs || profile == .queues || profile == .guards, random.oneIn(2) {
-      profile = [.trims, .trims, .space, .space, .rot][random.below(5)]
-    }
-    if borrowsFaults, profile.addsClients { profile = Profile.underGroups(&random) }
+  init(_ draws: Draws, nodes: Int, duration: UInt64, random: inout SeededRandom) {
+    let profile: Profile = draws.faults
     var writer = PlanWriter(nodes: nodes, end: duration - 4 * Plan.second, random: random.fork())
     if writer.random.oneIn(5) { writer.plan.conditions.largestRecord = 256 << 10 }
     switch profile {
@@ -142,14 +135,14 @@ extension Plan {
     case .trims: writer.trims()
     case .links: writer.links()
     case .space: writer.space()
-    case .slow: writer.slow(withTrials: hasTrials)
+    case .slow: writer.slow(withTrials: draws.profile == .slow)
     case .sick: writer.sick()
     case .drain: writer.drain()
     case .skew: writer.skew()
     case .holds: writer.holds()
     }
     if ![.space, .slow, .sick, .drain, .skew, .holds].contains(profile) { writer.joins() }
-    if hasBucket { writer.bucket() }
+    if draws.has(.bucket) { writer.bucket() }
     self = writer.plan
     for second in 0..<duration / (12 * Plan.second) {
       let node = writer.random.below(nodes)

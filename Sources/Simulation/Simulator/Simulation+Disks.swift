@@ -88,8 +88,10 @@ extension Simulation {
     }
   }
 
-  /// In a quarter of the runs, the page cache lacks some of what a leader looks for, or all of it.
-  var missesEvery: Int { options.seed % 4 == 3 ? [1, 7, 31][Int(options.seed / 4 % 3)] : 0 }
+  /// As in `SimulatedDisk`.
+  var missesEvery: Int {
+    draws.has(.cacheMisses) ? draws.choice("cache misses", among: [1, 7, 31]) : 0
+  }
 
   /// Such reads have a thread of their own. A few take as long as an election.
   mutating func begin(_ read: EntryRead, _ node: Int) {
@@ -105,6 +107,7 @@ extension Simulation {
     else { return }
     clock.set(now)
     note("n\(node + 1) has read \(read)")
+    verdict.count("reads of uncached entries")
     carryOut(node, replica.finish(read, read.perform(replica.engine), at: instant))
     endTurn(node)
   }

@@ -23,7 +23,7 @@ extension Simulation {
         if jobs.contains(where: \.isWrite), isLeader(node) { ambush(.wrote, node) }
         guard jobs.contains(where: \.isInstallation) else { break }
         // As if a retention run had just ended. The packing run waits behind the snapshot, and has the state from before.
-        if options.packs, named.random.oneIn(2) { nodes[node].replica?.packSoon() }
+        if draws.has(.packs), named.random.oneIn(2) { nodes[node].replica?.packSoon() }
         ambush(.installing, node)
       case .readSnapshot(let other, let session):
         addDiskWork(.snapshot(for: other, session: session), node)

@@ -61,7 +61,7 @@ struct NamedClients {
 }
 
 extension Simulation {
-  var hasNamedLogs: Bool { options.seed / 4 % 2 == 1 || verdict.profile.addsClients }
+  var hasNamedLogs: Bool { draws.has(.namedLogs) }
 
   /// Lets one client of named logs do something.
   mutating func useNamedLogs() {
@@ -70,7 +70,7 @@ extension Simulation {
     guard let node, let replica = nodes[node].replica, nodes[node].pausedUntil <= now
     else { return }
     clock.set(now)
-    switch named.random.below(hasStreams ? 24 : 20) {
+    switch named.random.below(24) {
     case 20...: writeStream(node, replica)
     case 0..<3: changeLog(node, replica)
     case 3..<6: repeatOrAppend(node, replica)
@@ -90,7 +90,7 @@ extension Simulation {
     let action: LogRequest.Action
     var settings = LogSettings()
     // The last log is kept long, so that it pins segments.
-    let isKept = options.packs && name == NamedClients.names.last
+    let isKept = draws.has(.packs) && name == NamedClients.names.last
     if isKept, replica.latest.logs[name] != nil, !named.random.oneIn(30) { return }
     switch (replica.latest.logs[name], named.random.below(8)) {
     case (nil, _) where isKept:
@@ -172,7 +172,7 @@ extension Simulation {
           continue
         }
         let isBusy =
-          options.hasBusyLogs && request.log != nil && request.log != NamedClients.names.last
+          draws.has(.busyLogs) && request.log != nil && request.log != NamedClients.names.last
         let padding: [UInt8] = self.padding(isBusy ? 2_000 : 0)
         batch.add(
           request.values.map { value in

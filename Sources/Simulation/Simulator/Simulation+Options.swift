@@ -4,10 +4,14 @@ import Raft
 extension Simulation {
   package struct Options: Sendable {
     package var seed: UInt64
-    package var nodes = 3
+    /// By default 3 for even seeds, and 5 for odd ones.
+    package var nodes: Int
     /// Length of the run in simulated nanoseconds.
     package var duration: UInt64 = 60_000_000_000
+    /// These three are drawn unless they are given: see `Draws`.
     package var profile: Profile?
+    package var faults: Profile?
+    package var features: [Feature]?
     package var plan: Plan?
     package var mutant: Mutant?
     /// Makes fdatasync do nothing. The oracle must detect the lost writes, which tests the oracle.
@@ -16,14 +20,16 @@ extension Simulation {
     package var traceFrom: UInt64 = .max
     package var trace: (@Sendable (String) -> Void)?
 
-    package init(seed: UInt64) { self.seed = seed }
+    package init(seed: UInt64) {
+      self.seed = seed
+      nodes = seed % 2 == 0 ? 3 : 5
+    }
   }
 
   /// The result of a run: the first violated invariant, if any, and counters.
   package struct Verdict: Sendable, CustomStringConvertible {
-    package var seed: UInt64
+    package let draws: Draws
     package var nodes: Int
-    package var profile: Profile
     package var breach: String?
     /// Simulated time of the breach in nanoseconds.
     package var breachTime: UInt64 = 0
@@ -66,7 +72,7 @@ extension Simulation {
     package var earlyAnswers: Int = 0
     /// Number of completed `Trial`s.
     package var trials: Int = 0
-    /// How often each outcome or fault has occurred, in the profiles `guards` and `holds`, and in runs with sweeps.
+    /// How often each of the events without a field of its own has occurred.
     package var counts: [String: Int] = [:]
     package var backups = 0
     /// Number of times that damaged entries were replaced by copies from other nodes.
@@ -92,23 +98,33 @@ extension Simulation {
     /// FNV-1a hash of all events in order.
     package var traceHash: UInt64 = 0xCBF2_9CE4_8422_2325
 
+    package var profile: Profile { draws.profile }
+
+    /// All counts but those of events, faults and requests, by the names that `Profile.count` and `Feature.count` use.
+    package var allCounts: [String: Int] {
+      let named: [String: Int] = [
+        "acknowledged requests": acknowledged, "new leaders": max(0, elections - 1),
+        "appends to named logs": namedAppends, "linearizable reads": reads,
+        "consumed records": consumed, "backups": backups, "repairs": repairs,
+        "damaged segments removed": removals, "disk checks": diskChecks,
+        "membership changes": changes, "log start moves": trims, "segments removed": segments,
+        "segments packed": packed, "fetches": fetches, "snapshots": snapshots,
+        "disks replaced": wipes, "group outputs": groupOutputs, "Kafka offsets": kafkaOffsets,
+        "Kafka batches": sequencedBatches, "partition trims": partitionTrims,
+        "removed records": removedRecords, "transactions": transactions, "restores": restores,
+        "evictions": evictions, "referrals": referrals, "skips": skips, "take-overs": takeOvers,
+        "early answers": earlyAnswers, "trials": trials, "jobs": jobs, "comparisons": comparisons,
+      ]
+      return named.merging(counts, uniquingKeysWith: +).filter { $0.value > 0 }
+    }
+
+    mutating func count(_ event: String, _ times: Int = 1) { counts[event, default: 0] += times }
+
     package var description: String {
       let outcome = breach.map { "BREACH at \(breachTime / 1_000_000) ms: \($0)" } ?? "ok"
-      let counts: [(Int, String)] =
-        [
-          (groupOutputs, "group outputs"), (kafkaOffsets, "Kafka offsets"),
-          (sequencedBatches, "Kafka batches"), (partitionTrims, "partition trims"),
-          (removedRecords, "removed records"), (transactions, "transactions"),
-          (restores, "restores"), (evictions, "evictions"), (referrals, "referrals"),
-          (skips, "skips"), (takeOvers, "take-over"), (earlyAnswers, "early answers"),
-          (trials, "trials"), (jobs, "jobs"), (comparisons, "comparisons"),
-        ] + self.counts.sorted { $0.key < $1.key }.map { ($0.value, $0.key) }
-      let clients: String = counts.filter { $0.0 > 0 }.map { "\($0) \($1), " }.joined()
-      return "seed \(seed), \(nodes) nodes, \(profile.rawValue): \(outcome); \(events) events, "
-        + "\(faults) faults, \(elections) elections, \(acknowledged) of \(proposed) acknowledged, "
-        + "\(namedAppends) appends to named logs, \(reads) reads, \(consumed) consumed, \(backups) backups, \(repairs) repairs, \(removals) damaged segments removed, \(diskChecks) disk checks, \(changes) membership changes, \(trims) log start moves, \(segments) segments removed, \(packed) packed, \(fetches) fetches, \(snapshots) snapshots, \(wipes) disks replaced, "
-        + clients
-        + "trace \(String(traceHash, radix: 16))"
+      let counted: String = allCounts.sorted { $0.key < $1.key }.map { "\($1) \($0), " }.joined()
+      return "seed \(draws.seed), \(nodes) nodes, \(draws): \(outcome); \(events) events, "
+        + "\(faults) faults, \(proposed) requests, \(counted)trace \(String(traceHash, radix: 16))"
     }
   }
 }

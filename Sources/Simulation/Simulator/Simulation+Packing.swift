@@ -1,6 +1,5 @@
 import CommitLog
 import Maintenance
-import Mutants
 import Replication
 import LogState
 import Raft
@@ -18,34 +17,19 @@ struct Fetch {
   var referral: Referral?
 }
 
-extension Simulation.Options {
-  /// Whether nodes pack, as in most runs with named logs. Seeds that have failed before there were packs stay as they were.
-  /// So do the runs of mutants that have nothing to do with packs.
-  var packs: Bool {
-    guard mutant?.concernsPacks ?? true else { return false }
-    if profile?.hasKeyedLogs == true || profile?.hasQueues == true || profile == .guards {
-      return true
-    }
-    if profile == .groups { return seed / 4 % 4 != 3 }
-    return seed / 4 % 2 == 1 && seed / 64 % 4 != 3 && (seed < 100_000 || seed >= 1_000_000)
-  }
-
-  /// In a third of the runs that pack, nodes do so only to free space.
+extension Draws {
+  /// The age at which segments are packed; nil if nodes pack only to free space.
   var packAfter: UInt64? {
-    guard seed % 3 != 0, mutant == nil || profile?.hasKeyedLogs == true else { return nil }
-    return seed % 3 == 1 ? Plan.second / 4 : 2 * Plan.second
+    has(.packsByAge) ? choice("age of packs", among: [Plan.second / 4, 2 * Plan.second]) : nil
   }
-
-  /// Whether named logs write most of the bytes, while the default log may be kept for ever.
-  var hasBusyLogs: Bool { packs && seed / 16 % 2 == 0 && profile != .holds }
 }
 
 extension Plan.Conditions {
   /// Makes sure that segments fill up and records die.
-  mutating func prepareForPacking(_ options: Simulation.Options) {
+  mutating func prepareForPacking(_ draws: Draws) {
     guard looksAfter == 0 else { return }
     (segmentBytes, looksAfter) = (32 << 10, 200_000_000)
-    if !options.hasBusyLogs { retentionBytes = 64 << 10 }
+    if !draws.has(.busyLogs) { retentionBytes = 64 << 10 }
   }
 }
 
@@ -63,6 +47,7 @@ extension Simulation {
     if let removed = result.removed {
       mix(removed.through)
       verdict.packed += 1
+      if nodes[node].isOldVersion { verdict.count("segments packed by an old version") }
       checkStart(node)
     }
     switch result.failure {
@@ -173,7 +158,7 @@ extension Simulation {
 
   /// Checks a node whose log a snapshot has just replaced: it has the live records of the earlier entries.
   mutating func checkPacks(afterSnapshot node: Int) {
-    guard options.packs, let replica = nodes[node].replica else { return }
+    guard draws.has(.packs), let replica = nodes[node].replica else { return }
     if hasSkipped(node) { verdict.skips += 1 }
     if !mayRot(node),
       replica.engine.packFaults.contains(where: { $0.isGap && !maySkip($0.indexes, node) })

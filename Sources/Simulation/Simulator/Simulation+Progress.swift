@@ -81,6 +81,7 @@ extension Simulation {
   mutating func noteDoubt(_ node: Int, wasInDoubt: Bool) {
     guard let core = nodes[node].replica?.core, core.isInDoubt, !wasInDoubt else { return }
     nodes[node].doubtTerm = core.hard.term
+    verdict.count("starts in doubt")
     if !nodes[node].mayBeTorn, nodes[node].lastDiskFault == nil, !mayRot(node) {
       oracle.fail("n\(node + 1) is in doubt about its log, which no fault has touched")
     }

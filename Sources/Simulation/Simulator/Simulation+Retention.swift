@@ -55,11 +55,6 @@ extension Simulation {
     oracle.noteRequestedStart(start)
   }
 
-  /// Whether only one server has the plan's retention age, and the others a shorter one (rule 62).
-  var retentionsDiffer: Bool {
-    verdict.profile == .clocks && options.seed >= 2_300_000_000 && options.seed % 2 == 1
-  }
-
   /// Nanoseconds by which correct clocks may differ, including the time of a retention run.
   static let clockTolerance: UInt64 = 300_000_000
 

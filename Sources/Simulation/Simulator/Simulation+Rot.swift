@@ -70,7 +70,7 @@ extension Simulation {
     for path in nodes[node].disk.paths where path.hasSuffix(Simulation.store) {
       repair(node, replica, file: path)
     }
-    if options.packs { repairPacks(node, replica) }
+    if draws.has(.packs) { repairPacks(node, replica) }
   }
 
   /// Replaces the damaged entries of a segment with copies from other nodes, as `FaultRepair` does on a server.

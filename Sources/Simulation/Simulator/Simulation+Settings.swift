@@ -19,9 +19,10 @@ extension Simulation {
     settings.maintenance.heldBackGrace = Plan.second / 2
     settings.raft.electionTimeout = plan.conditions.electionTimeout
     settings.raft.windowMessages = 8
-    // Lower seeds keep the runs in which they have found bugs and mutants.
-    if options.seed >= 1_000_000_000 { settings.raft.writesBeforeWaiver = options.seed % 3 }
-    (settings.ownWriteGrace, settings.pacePeriod) = (options.ownWriteGrace, options.pacePeriod)
+    if draws.has(.waivers) {
+      settings.raft.writesBeforeWaiver = draws.choice("writes before a waiver", among: [0, 1, 2])
+    }
+    (settings.ownWriteGrace, settings.pacePeriod) = (draws.ownWriteGrace, draws.pacePeriod)
     settings.raft.repeatedEntries = plan.conditions.repeatedEntries
     settings.log.clock = { [clock = nodes[node].clock] in clock.now }
     settings.log.retention.age = plan.conditions.retentionAge
@@ -45,18 +46,18 @@ extension Simulation {
     }
     var groups = GroupLimits()
     groups.offsetRetention = KafkaBatchJob.retention
-    settings.useCoordinators(groups: groups, queues: QueueClients.limits(seed: options.seed))
-    settings.maintenance.packs = options.packs || hasFiniteDisks
-    settings.maintenance.packAfter = settings.maintenance.packs ? options.packAfter : nil
+    settings.useCoordinators(groups: groups, queues: QueueClients.limits(draws))
+    settings.maintenance.packs = draws.has(.packs) || hasFiniteDisks
+    settings.maintenance.packAfter = draws.packAfter
     settings.maintenance.compaction = compactionSettings
     settings.maintenance.freeSpace = Self.spaceMarks
     // The checks of other profiles expect that holds never end.
     settings.maintenance.retainsWhenFull = verdict.profile != .holds
     settings.mayCreate = { _, log in log == NamedClients.names[0] }
-    if !retentionsDiffer {
-      // No entry has to store what all servers have, so lower seeds keep their runs.
+    if !draws.has(.differentRetentions) {
+      // No entry has to store what all servers have.
       settings.standardRetention = settings.retention
-    } else if node != Int(options.seed / 2 % UInt64(options.nodes)) {
+    } else if node != draws.number("longest retention", below: options.nodes) {
       settings.log.retention.age /= 4
     }
     if nodes[node].isOldVersion { settings.featureLevel = oldLevel }

@@ -159,7 +159,8 @@ extension Simulation {
   ) {
     let engine = replica.engine
     // A pack stands beside its segment if an error has interrupted the step. A sweep may let a file grow.
-    guard run.fetched == nil, sweeps == nil || replica.applied.erasures.lastSweep == 0, run.mayKeepSegments,
+    guard run.fetched == nil, sweeps == nil || replica.applied.erasures.lastSweep == 0,
+      run.mayKeepSegments,
       !mayRot(node),
       engine.evictedThrough >= nodes[node].evicted,
       engine.lastPacked < engine.firstIndex, storedBytes(replica) > before

@@ -18,9 +18,6 @@ struct StreamWriter {
 }
 
 extension Simulation {
-  /// Seeds from before this client keep their runs.
-  var hasStreams: Bool { options.seed < 100_000 || options.seed >= 900_000 }
-
   mutating func writeStream(_ node: Int, _ replica: Replica<SimulatedDisk>) {
     // An old log would keep all later segments on disk.
     let writer = named.streamWriter

@@ -1,7 +1,6 @@
 import ClusterProtocol
 import CommitLog
 import LogState
-import Mutants
 import Raft
 import Replication
 import SimulatedDisk
@@ -14,23 +13,17 @@ extension Simulation {
     var draw = SeededRandom(seed: options.seed &* 0x9E37_79B9 &+ start)
     nodes[node].isOldVersion = draw.oneIn(4) && !nodes[node].needsNewVersion && !startsUpgraded
     if beginsBelowFloor { nodes[node].isOldVersion = now < upgradeTime }
+    if nodes[node].isOldVersion { verdict.count("old versions started") }
     nodes[node].began = now
   }
 
   /// The feature level of the earlier version.
   var oldLevel: UInt32 { beginsBelowFloor ? FeatureLevel.sortedPacks - 1 : FeatureLevel.floor }
 
-  /// Whether the nodes write packs of format 1, until all of them restart with this version at once.
-  var beginsBelowFloor: Bool {
-    // A sorted pack is hardly ever larger than its segment.
-    if options.mutant == .packsGrow { return true }
-    return options.seed % 5 == 3 && options.mutant == nil && startsUpgraded
-      && (options.packs || hasFiniteDisks)
-      && [.compaction, .trims, .rot, .space, .all].contains(verdict.profile)
-  }
+  var beginsBelowFloor: Bool { draws.has(.oldPacks) }
 
   private var upgradeTime: UInt64 {
-    (options.duration - Self.quietEnd) / (options.mutant == .packsGrow ? 1 : 3)
+    (options.duration - Self.quietEnd) / draws.choice("upgrade time", among: [1, 3])
   }
 
   mutating func planUpgrade(_ node: Int) {
@@ -38,11 +31,8 @@ extension Simulation {
     queue.add(.nemesisRestart(node: node, incarnation: nodes[node].incarnation), at: upgradeTime)
   }
 
-  /// Whether no node is ever downgraded, as in most runs that have named logs.
-  var startsUpgraded: Bool {
-    hasFiniteDisks || verdict.profile.addsClients || verdict.profile == .slow || retentionsDiffer
-      || hasNamedLogs && options.seed / 8 % 8 != 0
-  }
+  /// Whether no node is ever downgraded.
+  var startsUpgraded: Bool { !draws.has(.downgrades) }
 
   /// Whether a node refuses the messages of another, whose version does not support the floor.
   func refuses(_ parcel: Parcel) -> Bool {

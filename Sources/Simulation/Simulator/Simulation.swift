@@ -11,6 +11,7 @@ import SimulatedDisk
 /// deterministic: the same options give the same run.
 package struct Simulation {
   let options: Options
+  let draws: Draws
   let plan: Plan
   var verdict: Verdict
   let watcher: OracleRef
@@ -32,16 +33,16 @@ package struct Simulation {
   var topics: TopicClients?
   /// Nil outside the profiles `compaction`, `transactions` and `bucket`.
   var keyed: KeyedClients?
-  /// Nil unless `Options.hasSweeps`.
+  /// Nil without the feature `sweeps`.
   var sweeps: SweepChecker?
   /// Nil outside the profiles of the same names.
   let guards: GuardClients?
   let holds: HoldClients?
-  /// Nil unless `hasTransactions`.
+  /// Nil without the feature `transactions`.
   var transactions: TransactionClients?
   /// Nil unless the profile `hasQueues`.
   var queues: QueueClients?
-  /// Nil outside the profile `bucket`.
+  /// Nil without the feature `bucket`.
   let bucket: SimulatedBucket?
   /// Whether a node has sent a later snapshot than it should, because its earlier checkpoints were damaged.
   var hasLateSnapshots = false
@@ -79,7 +80,6 @@ package struct Simulation {
   var featureLevel: UInt32 = 0
 
   package init(_ options: Options) {
-    var options: Options = options
     var root = SeededRandom(seed: options.seed)
     // Each part of the simulation has its own random stream, so that removing a fault does not change the other parts.
     var planRandom = root.fork()
@@ -88,28 +88,24 @@ package struct Simulation {
     let workloadRandom = root.fork()
     random = root.fork()
     named = NamedClients(random: root.fork())
-    let profile = options.profile ?? Profile.chosen(for: options.seed, &planRandom)
-    if profile.hasKeyedLogs || [.slow, .guards, .holds].contains(profile) || profile.hasQueues {
-      options.profile = profile
-    }
+    let draws: Draws = Draws(options)
+    let profile: Profile = draws.profile
     self.options = options
+    self.draws = draws
     sequences =
       profile == .producers ? SequenceClients(seed: options.seed) : nil
     group = profile == .groups ? GroupClients(seed: options.seed) : nil
-    queues = profile.hasQueues ? QueueClients(profile, seed: options.seed) : nil
-    guards = profile == .guards ? GuardClients(seed: options.seed) : nil
+    queues = profile.hasQueues ? QueueClients(draws) : nil
+    guards = profile == .guards ? GuardClients(draws) : nil
     holds = profile == .holds ? HoldClients() : nil
-    let hasBucket: Bool = profile.hasBucket(seed: options.seed)
     var plan =
       options.plan
-      ?? Plan(
-        profile, nodes: options.nodes, duration: options.duration,
-        leadersMayLag: options.leadersMayLag, hasBucket: hasBucket, random: &planRandom)
-    if options.packs, options.plan == nil { plan.conditions.prepareForPacking(options) }
+      ?? Plan(draws, nodes: options.nodes, duration: options.duration, random: &planRandom)
+    if draws.has(.packs), options.plan == nil { plan.conditions.prepareForPacking(draws) }
     self.plan = plan
-    verdict = Verdict(seed: options.seed, nodes: options.nodes, profile: profile)
+    verdict = Verdict(draws: draws, nodes: options.nodes)
     let total = options.nodes + plan.conditions.spares
-    bucket = hasBucket ? SimulatedBucket(seed: options.seed, nodes: total) : nil
+    bucket = draws.has(.bucket) ? SimulatedBucket(draws, nodes: total) : nil
     network = Network(nodes: total, random: networkRandom)
     // Reports of fitness rely on the order within a stream.
     network.keepsOrder = profile == .sick
@@ -127,11 +123,7 @@ package struct Simulation {
   package mutating func run() -> Verdict { Mutant.with(options.mutant) { runProfile() } }
 
   private mutating func runProfile() -> Verdict {
-    if verdict.profile == .history || verdict.profile == .transactions && options.seed % 7 == 4
-      || [.queues, .guards].contains(verdict.profile) && options.seed / 2 % 4 == 1
-    {
-      return HistorySimulation(options).run()
-    }
+    if draws.has(.restores) { return HistorySimulation(options).run() }
     if verdict.profile == .prefix { return PrefixSimulation(options).run() }
     limitDisks()
     for node in nodes.indices { start(node) }
@@ -147,7 +139,7 @@ package struct Simulation {
       queue.add(.consumer(consumer), at: 1_000_000_000 * UInt64(consumer + 1))
     }
     queue.add(.cursor(isSecond: false), at: 1_000_000_000)
-    if hasUsers { queue.add(.users(isSecond: false), at: 500_000_000) }
+    if draws.has(.users) { queue.add(.users(isSecond: false), at: 500_000_000) }
     if hasNamedLogs { queue.add(.namedLogs, at: 1_000_000_000) }
     if group != nil { queue.add(.group, at: 500_000_000) }
     if queues != nil { queue.add(.queues, at: 500_000_000) }
@@ -464,6 +456,7 @@ package struct Simulation {
     carryOut(
       parcel.to, replica.receive(parcel.packet, from: parcel.sender, at: instant))
     if case .appendResponse(let answer) = parcel.packet.message {
+      if answer.waivesNotice { verdict.count("waived notices") }
       noteAnswer(answer, from: parcel.sender, to: parcel.to)
     }
     endTurn(parcel.to)

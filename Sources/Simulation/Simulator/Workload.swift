@@ -278,6 +278,7 @@ extension Simulation {
       workload.producers[producer].stamp = nil
       workload.producers[producer].isRetry = false
     case .refused(let failure):
+      if case .diskFull = failure { verdict.count("writes refused for space") }
       if failure.isNotWritten, !workload.producers[producer].isIdempotent {
         workload.refused.formUnion(values)
       }

@@ -33,9 +33,7 @@ extension PlanWriter {
   /// Adds the store's faults to those that the plan has.
   mutating func bucket() {
     time = Plan.second
-    // A stream of its own leaves a seed its other faults.
-    var copy: SeededRandom = random
-    var commands: SeededRandom = copy.fork()
+    var commands: SeededRandom = random.fork()
     for _ in 0..<3 { add(.bucket(.save(isForced: commands.oneIn(2))), after: commands.below(end)) }
     if commands.oneIn(2) { add(.bucket(.discard), after: end - commands.below(end / 4) - time) }
     if random.oneIn(2) {

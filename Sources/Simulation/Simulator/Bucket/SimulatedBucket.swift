@@ -31,8 +31,8 @@ final class SimulatedBucket {
   /// For each node, the objects that its state has named as damaged at the start of its last two jobs for packs.
   var damagedAtJobs: [Int: (before: [String], last: [String])] = [:]
 
-  init(seed: UInt64, nodes: Int) {
-    var random: SeededRandom = SeededRandom(seed: seed ^ 0x6275_636B_6574)
+  init(_ draws: Draws, nodes: Int) {
+    var random: SeededRandom = SeededRandom(seed: draws.seed ^ 0x6275_636B_6574)
     let store: SimulatedStore = SimulatedStore(random: random.fork())
     (self.store, checker) = (store, BucketChecker(store))
     clients = (0..<nodes).map { StoreClient(store, node: $0) }
@@ -42,7 +42,7 @@ final class SimulatedBucket {
     (options.garbageInterval, options.retryDelay) = (Plan.second / 2, Plan.second / 10)
     options.objectBytes = 8 << (10 + random.below(5 as Int))
     options.roundBytes = 4 * options.objectBytes
-    localBytes = seed % 4 == 0 ? nil : 1 + random.below(128 << 10 as UInt64)
+    localBytes = draws.has(.eviction) ? 1 + random.below(128 << 10 as UInt64) : nil
     // A budget begins with the bytes of an hour, which some runs use up.
     checkedBytesPerDay = random.oneIn(2) ? 0 : 24 << (14 + random.below(10 as Int))
     (options.checkedBytesPerDay, options.readingInterval) = (checkedBytesPerDay, Plan.second)

@@ -30,10 +30,10 @@ struct KeyedClients {
   /// Otherwise the group holds only tombstones.
   private let retainsForGroup: Bool
 
-  init(seed: UInt64, hasTransactions: Bool) {
-    self.hasTransactions = hasTransactions
-    retainsForGroup = seed < 2_300_000_000 || seed % 2 == 0
-    random = SeededRandom(seed: seed ^ 0x6B_6579_6564)
+  init(_ draws: Draws) {
+    hasTransactions = draws.has(.transactions)
+    retainsForGroup = !draws.has(.tombstoneHolds)
+    random = SeededRandom(seed: draws.seed ^ 0x6B_6579_6564)
     model = KeyedModel(seed: random.next())
   }
 

@@ -59,7 +59,9 @@ final class SimulatedIndexes {
   }
 
   /// The same for the keyed logs. Then checks one search.
-  func step(_ replica: Replica<SimulatedDisk>, incarnation: Int, _ model: KeyedModel) throws {
+  /// Returns whether a history was compared with the model.
+  func step(_ replica: Replica<SimulatedDisk>, incarnation: Int, _ model: KeyedModel) throws -> Bool
+  {
     let reader: LogReader<SimulatedDisk> = LogReader(replica.engine, reach: .bucket)
     let table: LogTable = Self.indexing(replica.applied.logs)
     let process: Process = try advance(replica, incarnation: incarnation, table, reader)
@@ -68,7 +70,7 @@ final class SimulatedIndexes {
     )
     guard let log = KeyedClients.logs.compactMap({ table[$0] }).randomElement(using: &random),
       let sample = model[log][log.offsets].randomElement(using: &random)
-    else { return }
+    else { return false }
     let keys: [[UInt8]] = [sample.record.key, model[log].written[0].record.key]
       .prefix(1 + random.below(2)).filter { !$0.isEmpty }
     let first: UInt64 = random.oneIn(2) ? log.offsets.lowerBound : sample.record.offset
@@ -77,8 +79,9 @@ final class SimulatedIndexes {
       isBackward: random.oneIn(2))
     search.maxRecords = 1 + random.below(20)
     let applied: AppliedLog = AppliedLog(log, history: history, entry: entry)
-    guard let found = try run(search, in: applied, process, reader) else { return }
+    guard let found = try run(search, in: applied, process, reader) else { return false }
     try check(found, keys, in: first..<log.offsets.upperBound, of: model[log], asOf: entry)
+    return true
   }
 
   /// The matches in the order of their offsets; nil if the disk has lost records to a newer state, which other checks judge.

@@ -10,20 +10,19 @@ import SimulatedDisk
 extension Simulation {
   mutating func startKeyedLogs() {
     guard verdict.profile.hasKeyedLogs else { return }
-    var clients: KeyedClients = KeyedClients(
-      seed: options.seed, hasTransactions: hasTransactions)
+    var clients: KeyedClients = KeyedClients(draws)
     clients.model.checksHolds = !hasFiniteDisks
     keyed = clients
     queue.add(.keyedLogs, at: Plan.second / 2)
-    if options.hasSweeps { sweeps = SweepChecker(seed: options.seed) }
+    if draws.has(.sweeps) { sweeps = SweepChecker(seed: options.seed) }
   }
 
   /// Short steps, so that faults hit within passes. In some runs, the keys do not fit into one pass.
   var compactionSettings: CompactionSettings {
     var settings: CompactionSettings = CompactionSettings()
-    settings.stepRecords = 10 + Int(options.seed % 7) * 15
+    settings.stepRecords = 10 + draws.number("records of a compaction step", below: 7) * 15
     (settings.quietTime, settings.interval) = (Plan.second / 5, Plan.second)
-    if options.seed % 11 == 5 { settings.keyIndexBytes = 4 << 10 }
+    if draws.has(.smallKeyIndex) { settings.keyIndexBytes = 4 << 10 }
     return settings
   }
 
@@ -130,15 +129,16 @@ extension Simulation {
     }
   }
 
-  /// Only in a fifth of the runs: an index keeps records in the caches, which hides faults of other readers.
   private mutating func readHistory(_ node: Int) {
-    guard options.seed % 5 == 3, let replica = nodes[node].replica else { return }
+    guard draws.has(.keyHistories), let replica = nodes[node].replica else { return }
     let indexes: SimulatedIndexes =
       nodes[node].indexes ?? SimulatedIndexes(seed: options.seed &* 16 &+ UInt64(node))
     nodes[node].indexes = indexes
+    var isCompared: Bool = false
     checkKeys(node) { [incarnation = nodes[node].incarnation] in
-      try indexes.step(replica, incarnation: incarnation, $0.model)
+      isCompared = try indexes.step(replica, incarnation: incarnation, $0.model)
     }
+    if isCompared { verdict.count("histories of keys") }
   }
 
   mutating func readKeyedLogs(_ node: Int, mustBeComplete: Bool) {

@@ -4,7 +4,6 @@ import CommitLog
 import Coordinators
 import LogState
 import Maintenance
-import Mutants
 import Raft
 import Replication
 import SimulatedDisk
@@ -77,17 +76,6 @@ final class SweepChecker {
   }
 }
 
-extension Simulation.Options {
-  /// Whether a run with keyed logs has sweeps. Seeds from before there were any stay as they were.
-  var hasSweeps: Bool {
-    guard let mutant else { return seed >= 2_600_000_000 && seed % 3 != 0 }
-    return [
-      .sweepTrustsPacks, .sweepIgnoresSegments, .sweepIgnoresSilentServer,
-      .sweepIgnoresRestorePoints,
-    ].contains(mutant)
-  }
-}
-
 extension Simulation {
   /// Checks the claims of these servers, and does what a leader's `keepErasures` and its operator do.
   mutating func useSweeps(_ running: [Int]) {
@@ -149,7 +137,7 @@ extension Simulation {
 
   private mutating func checkFinish(of sweep: UInt64, by members: Set<NodeID>, _ leader: Int) {
     guard let checker = sweeps, let engine = nodes[leader].replica?.engine else { return }
-    verdict.counts["finished sweeps", default: 0] += 1
+    verdict.count("finished sweeps")
     if members.contains(where: { checker.verified[$0]?.sweep ?? 0 < sweep }) {
       return oracle.fail("clean too early: a member has not done the sweep \(sweep)")
     }

@@ -33,7 +33,7 @@ final class GuardClients {
   /// For each write, the number of its attempts that were not refused.
   private var unrefused: [Int: Int] = [:]
 
-  init(seed: UInt64) { writers = GuardWriters(seed: seed) }
+  init(_ draws: Draws) { writers = GuardWriters(draws) }
 
   /// Checks the new entries and answers. Returns the attempts whose server searches again.
   func check(_ oracle: Oracle, in history: UInt64) throws -> [GuardedWrite.Attempt] {
@@ -42,6 +42,7 @@ final class GuardClients {
     attempts = attempts.filter { $0.answer == nil }.suffix(1_000)
     return try answered.filter { attempt in
       try model.checkAnswer(of: attempt)
+      count("guarded writes judged")
       switch attempt.answer {
       case .success?: count("passed")
       case .failure(.diskFull)?, .failure(.majorityLacksSpace)?: count("diskFull")

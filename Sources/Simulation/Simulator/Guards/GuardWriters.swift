@@ -20,9 +20,9 @@ struct GuardWriters {
   private let calm: Int
   private var transactionStep: Int = 0
 
-  init(seed: UInt64) {
-    random = SeededRandom(seed: seed ^ 0x67_7561_7264)
-    calm = seed / 2 % 4 == 3 ? 12 : 1 + random.below(3)
+  init(_ draws: Draws) {
+    random = SeededRandom(seed: draws.seed ^ 0x67_7561_7264)
+    calm = draws.has(.bucket) ? 12 : 1 + random.below(3)
   }
 
   /// A write by a client that has read `log` a moment ago. Some repeat an earlier one, or reuse its ids or its guards.

@@ -10,7 +10,7 @@ extension Simulation {
   mutating func useGuards() {
     queue.add(.guards, at: now + GuardClients.interval)
     guard let clients = guards else { return }
-    defer { verdict.counts = clients.counts }
+    defer { verdict.counts.merge(clients.counts) { $1 } }
     let outdated: [GuardedWrite.Attempt]
     do { outdated = try clients.check(oracle, in: 0) } catch {
       return oracle.fail("guards: \(error)")

@@ -14,9 +14,9 @@ struct HistoryGuards {
   private var oracle: Oracle = Oracle(initialMembers: [])
   private var restores: Int = 0
 
-  init(seed: UInt64, nodes: Int, on cluster: HistoryCluster) {
-    clients = GuardClients(seed: seed)
-    indexes = (0..<UInt64(nodes)).map { SimulatedIndexes(seed: seed &* 16 &+ $0) }
+  init(_ draws: Draws, nodes: Int, on cluster: HistoryCluster) {
+    clients = GuardClients(draws)
+    indexes = (0..<UInt64(nodes)).map { SimulatedIndexes(seed: draws.seed &* 16 &+ $0) }
     cluster.archive = clients.archive
   }
 

@@ -11,9 +11,9 @@ struct HistoryQueues {
   /// Has the entries of the current history.
   private var oracle = Oracle(initialMembers: [])
 
-  init(seed: UInt64, on cluster: HistoryCluster) {
-    clients = QueueClients(.queues, seed: seed)
-    (cluster.archive, cluster.queueLimits) = (clients.archive, QueueClients.limits(seed: seed))
+  init(_ draws: Draws, on cluster: HistoryCluster) {
+    clients = QueueClients(draws)
+    (cluster.archive, cluster.queueLimits) = (clients.archive, QueueClients.limits(draws))
   }
 
   func count(in verdict: inout Simulation.Verdict) { clients.count(in: &verdict) }

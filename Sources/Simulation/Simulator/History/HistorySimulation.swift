@@ -26,6 +26,7 @@ final class HistorySimulation {
   private static let clockErrors: [Int64] = [0, 0, 0, -25, 3_600, 36_000, 360_000]
 
   private let options: Simulation.Options
+  private let draws: Draws
   private let cluster: HistoryCluster
   private var clients: HistoryClients
   private var group: GroupClients
@@ -40,15 +41,16 @@ final class HistorySimulation {
 
   init(_ options: Simulation.Options) {
     self.options = options
+    draws = Draws(options)
     var random = SeededRandom(seed: options.seed)
     cluster = HistoryCluster(random: random.fork())
-    (cluster.ownWriteGrace, cluster.pacePeriod) = (options.ownWriteGrace, options.pacePeriod)
+    (cluster.ownWriteGrace, cluster.pacePeriod) = (draws.ownWriteGrace, draws.pacePeriod)
     clients = HistoryClients(cluster, random: random.fork())
     group = GroupClients(seed: options.seed)
-    transactions = options.profile == .transactions ? HistoryTransactions(seed: options.seed) : nil
-    queues = options.profile == .queues ? HistoryQueues(seed: options.seed, on: cluster) : nil
-    if options.profile == .guards {
-      guards = HistoryGuards(seed: options.seed, nodes: options.nodes, on: cluster)
+    transactions = draws.profile == .transactions ? HistoryTransactions(draws) : nil
+    queues = draws.profile == .queues ? HistoryQueues(draws, on: cluster) : nil
+    if draws.profile == .guards {
+      guards = HistoryGuards(draws, nodes: options.nodes, on: cluster)
     }
     self.random = random
   }
@@ -57,8 +59,7 @@ final class HistorySimulation {
 
   /// Sends 100 requests for each second of the run's length. Elections take extra time.
   func run() -> Simulation.Verdict {
-    var verdict = Simulation.Verdict(
-      seed: options.seed, nodes: options.nodes, profile: options.profile ?? .history)
+    var verdict = Simulation.Verdict(draws: draws, nodes: options.nodes)
     do {
       try cluster.addServer()
       // The backups have no state, like those of the oldest versions: they begin with the first record.
@@ -69,6 +70,7 @@ final class HistorySimulation {
         if round > 1, round % 2 == 0 {
           try goBack(to: remains[random.oneIn(2) ? remains.count - 1 : random.below(remains.count)])
           verdict.faults += 1
+          verdict.count("returns to earlier states")
         }
         if cluster.nodes.count == 1, random.oneIn(3) {
           for _ in 1..<options.nodes { try cluster.addServer() }
@@ -96,7 +98,7 @@ final class HistorySimulation {
       if queues != nil { cluster.wallClock.jump(to: 0) }
       try queues?.finish(on: cluster)
       queues?.count(in: &verdict)
-      verdict.counts = guards?.counts ?? [:]
+      verdict.counts.merge(guards?.counts ?? [:]) { $1 }
       verdict.groupOutputs = group.checker.outputs
       verdict.transactions = transactions?.commits ?? 0
     } catch {

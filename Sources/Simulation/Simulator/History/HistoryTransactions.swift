@@ -12,9 +12,9 @@ struct HistoryTransactions {
   /// Has the entries of the current history.
   private var oracle: Oracle = Oracle(initialMembers: [])
 
-  init(seed: UInt64) {
-    clients = TransactionClients(seed: seed)
-    keyed = KeyedClients(seed: seed, hasTransactions: true)
+  init(_ draws: Draws) {
+    clients = TransactionClients(seed: draws.seed)
+    keyed = KeyedClients(draws)
   }
 
   var commits: Int { clients.checker.commits }

@@ -46,7 +46,7 @@ extension Simulation {
     let scarce: Int = nodes.count { ($0.disk.volume?.size ?? .max) - $0.disk.used < Self.fullBytes }
     if 2 * scarce > nodes.count { clients.lastScarce = now }
     do {
-      verdict.counts["holdEnded", default: 0] += try clients.follow(oracle)
+      judged("holdEnded", try clients.follow(oracle))
     } catch {
       return oracle.fail("holds: \(error)")
     }
@@ -62,6 +62,11 @@ extension Simulation {
     checkReliance(of: node, replica, clients)
     send(
       clients.step(replica.applied, value: padding(HoldClients.recordBytes)), to: node, replica)
+  }
+
+  private mutating func judged(_ outcome: String, _ times: Int = 1) {
+    verdict.count(outcome, times)
+    verdict.count("holds judged", times)
   }
 
   /// Asks a leader for what only a full follower could commit. It must refuse at once.
@@ -85,7 +90,7 @@ extension Simulation {
     if able.count == nodes.count / 2 {
       guard down.isEmpty else { return }
       ask(for: .remove(.node(able[0])), of: node)
-      verdict.counts["removalRefused", default: 0] += 1
+      judged("removalRefused")
       guard leader.latest.members.count < nodes.count else { return }
       return oracle.fail("holds: relies on a full server: n\(able[0] + 1) is removed")
     }
@@ -94,7 +99,7 @@ extension Simulation {
     )
     submit(.changeLog(LogRequest(HoldClients.idle, .delete)), id: id, to: leader)
     endTurn(node)
-    verdict.counts["deletionRefused", default: 0] += 1
+    judged("deletionRefused")
     guard workload.operations[id] != nil || leader.core.log.lastIndex > last else { return }
     oracle.fail("holds: relies on a full server: a deletion waits for n\(stuck[0] + 1)")
   }

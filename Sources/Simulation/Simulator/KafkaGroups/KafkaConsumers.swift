@@ -17,9 +17,6 @@ struct KafkaConsumers {
   /// Time between two calls of `step`, in nanoseconds.
   static let interval: UInt64 = 20_000_000
 
-  /// Earlier seeds keep their runs.
-  private static let firstMixedSeed: UInt64 = 1_800_000_000
-
   var checker = KafkaGroupChecker()
   /// Index of the last entry that `checker` has seen.
   var followed: UInt64 = 0
@@ -31,11 +28,15 @@ struct KafkaConsumers {
   private var former: [KafkaMemberClaim] = []
   private var lastNumber: UInt64 = 0
 
-  init(seed: UInt64) {
+  init(_ draws: Draws) {
+    let seed: UInt64 = draws.seed
     random = SeededRandom(seed: seed ^ 0x6B61_666B_6100)
     job = KafkaBatchJob(seed: seed)
-    mixed = seed >= Self.firstMixedSeed ? MixedKafkaGroup(seed: seed) : nil
+    mixed = draws.has(.mixedKafkaGroup) ? MixedKafkaGroup(seed: seed) : nil
   }
+
+  /// How often a partition of the mixed group has changed hands.
+  var handovers: Int { mixed?.handovers ?? 0 }
 
   private var working: [KafkaMemberClaim] { consumers.filter(\.isWorking).map(\.claim) }
 

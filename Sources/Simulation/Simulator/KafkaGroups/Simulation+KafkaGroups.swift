@@ -10,16 +10,9 @@ extension Simulation {
   /// After the last fault, the group must be stable within so many quarters of a second.
   private static let kafkaPatience = 80
 
-  /// In half of the runs of `groups` and `clocks`, and in a third of the others that have the feature level.
   mutating func startKafkaConsumers() {
-    let seed = options.seed
-    // The seeds that find mutants, or have failed before, keep their runs.
-    let keepsRun: Bool = (100_000..<4_000_000).contains(seed)
-    let isMixed = startsUpgraded && seed % 3 == 0 && seed > 100 && !keepsRun
-    let hasWrongClocks: Bool =
-      verdict.profile == .clocks && startsUpgraded && seed % 2 == 1 && !keepsRun
-    guard verdict.profile == .groups ? seed % 2 == 1 : isMixed || hasWrongClocks else { return }
-    kafkaConsumers = KafkaConsumers(seed: seed)
+    guard draws.has(.kafkaGroup) else { return }
+    kafkaConsumers = KafkaConsumers(draws)
     queue.add(.kafkaConsumers, at: KafkaConsumers.interval)
   }
 
@@ -77,6 +70,7 @@ extension Simulation {
       clients.follow(entry, term: header.term, at: now)
     }
     verdict.kafkaOffsets = clients.checker.commits.count
+    verdict.counts["partitions handed over"] = clients.handovers
     if let breach = clients.checker.breach { oracle.fail(breach) }
     kafkaConsumers = clients
   }

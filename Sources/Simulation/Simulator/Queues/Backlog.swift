@@ -26,10 +26,10 @@ struct Backlog {
   private let hasIDs: Bool
   private var shortSince: UInt64?
 
-  init(_ book: JobBook, seed: UInt64) {
+  init(_ book: JobBook, _ draws: Draws) {
     self.book = book
-    isCompressed = seed / 2 % 2 == 1
-    hasIDs = seed % 3 != 0
+    isCompressed = draws.choice("compressed jobs", among: [true, false])
+    hasIDs = draws.choice("ids of jobs", among: [true, true, false])
   }
 
   func step(_ checker: QueueChecker, _ leader: Replica<SimulatedDisk>, at now: UInt64)

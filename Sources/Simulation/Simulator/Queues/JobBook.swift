@@ -85,9 +85,9 @@ final class JobBook {
   /// How many answers to the operator were compared with the model.
   var comparisons: Int = 0
 
-  init(_ profile: Profile, seed: UInt64) {
-    self.profile = profile
-    postponedEvery = seed % 7 == 3 ? 1 : seed % 7 == 4 ? 2 : 5
+  init(_ draws: Draws) {
+    profile = draws.profile
+    postponedEvery = draws.choice("postponed jobs", among: [1, 2, 5, 5, 5])
   }
 
   /// Whether the model goes by the true time, and not by the times that the servers know and store.

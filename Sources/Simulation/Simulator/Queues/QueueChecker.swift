@@ -16,6 +16,7 @@ struct QueueChecker {
   /// The offset of each label.
   private(set) var places: [UInt64: UInt64] = [:]
   private(set) var handled: Int = 0
+  private(set) var scheduleChanges: Int = 0
   private var termBegan: UInt64 = 0
   private var names: [UInt64: String] = [:]
   private var transactions = ReplayedTransactions()
@@ -70,6 +71,7 @@ struct QueueChecker {
       }
       queues[change.queue] = queue
       handled += Int(change.handled)
+      scheduleChanges += change.schedules.count
     }
     guard records.count == written.count else { throw Breach("notes without a change") }
     for (log, all) in written {

@@ -25,7 +25,7 @@ struct QueueClients {
   private var producers: JobProducers
   private var workers: JobWorkers
   private var admin: QueueOperator
-  /// Nil in one run of four: a wrong clock shows in schedules first, which would hide its effect on jobs.
+  /// Nil without the feature `schedules`.
   private var scheduler: ScheduleOperator?
   private var random: SeededRandom
   /// The calls that a leader has got, and not answered.
@@ -35,25 +35,26 @@ struct QueueClients {
   /// The cluster's time at the last step with a leader.
   private var time = UInt64(WallClock.start)
 
-  init(_ profile: Profile, seed: UInt64) {
-    book = JobBook(profile, seed: seed)
-    backlog = profile == .drain ? Backlog(book, seed: seed) : nil
-    random = SeededRandom(seed: ~seed)
+  init(_ draws: Draws) {
+    book = JobBook(draws)
+    backlog = draws.profile == .drain ? Backlog(book, draws) : nil
+    random = SeededRandom(seed: ~draws.seed)
     producers = JobProducers(book, random: random.fork())
     workers = JobWorkers(book, random: random.fork())
     admin = QueueOperator(book, random: random.fork())
-    scheduler = seed % 4 == 3 ? nil : ScheduleOperator(random: random.fork())
+    scheduler = draws.has(.schedules) ? ScheduleOperator(random: random.fork()) : nil
   }
 
   /// In two of three runs, a scan needs many steps.
-  static func limits(seed: UInt64) -> QueueLimits {
+  static func limits(_ draws: Draws) -> QueueLimits {
     var limits = QueueLimits()
-    limits.scanRecords = [limits.scanRecords, 4, 16][Int(seed % 3)]
+    limits.scanRecords = draws.choice("records of a scan", among: [limits.scanRecords, 4, 16])
     return limits
   }
 
   func count(in verdict: inout Simulation.Verdict) {
     (verdict.jobs, verdict.comparisons) = (checker.handled, book.comparisons)
+    verdict.counts["changes of schedules"] = checker.scheduleChanges
   }
 
   /// Checks the newly committed entries, and then the new answers.

@@ -113,7 +113,7 @@ extension Simulation {
 
   /// Deletes all other records. The leader's disk must then have little more than the backlog, however old that is.
   private mutating func waitForCleaning() {
-    guard options.packs, options.seed % 2 == 0 || verdict.profile == .drain,
+    guard draws.choice("final cleaning", among: [true, false]) || verdict.profile == .drain,
       let models = queues?.checker.queues.values
     else {
       return

@@ -75,6 +75,7 @@ extension Simulation {
     carryOut(
       removal.leader,
       replica.request(.changeMembers(change), id: workload.newOperation(.change), at: instant))
+    verdict.count("removals judged")
     let left: Membership = replica.core.membership
     let unable: Int = left.voters.map(number).count {
       removal.before[$0].incarnation == nodes[$0].incarnation

@@ -5,26 +5,22 @@ import LogState
 import Raft
 import SimulatedDisk
 
-extension Simulation.Options {
-  /// Whether rules 58 and 59 are on. Lower seeds keep the runs in which they have found bugs and mutants.
-  var leadersMayLag: Bool { seed >= 1_800_000_000 || profile == .slow }
-
+extension Draws {
   var ownWriteGrace: UInt64? {
-    let choices: [UInt64] = [0, 0, 200_000, 3_000_000]
-    return leadersMayLag ? choices[Int(seed / 3 % 4)] : nil
+    has(.earlyAnswers) ? choice("grace for the own write", among: [0, 0, 200_000, 3_000_000]) : nil
   }
 
   var pacePeriod: UInt64? {
-    guard leadersMayLag else { return nil }
-    return profile == .slow || seed % 5 != 0 ? Plan.second / 5 : Plan.second
+    guard has(.earlyAnswers) else { return nil }
+    return profile == .slow || number("pace period", below: 5) != 0 ? Plan.second / 5 : Plan.second
   }
 }
 
 /// Checks the answers that a leader gives before its own write (rule 58).
 extension Simulation {
-  /// In half of the runs, a leader's disk is often the last of all, though too fast for a hand-over.
+  /// What the feature `laggingLeader` adds to a node's next disk work, in nanoseconds.
   mutating func leaderLag(_ node: Int) -> UInt64 {
-    guard options.leadersMayLag, options.seed / 5 % 2 == 0, !isHealed, isLeader(node) else {
+    guard draws.has(.laggingLeader), !isHealed, isLeader(node) else {
       return 0
     }
     return diskRandom.below(4_000_000 as UInt64)
@@ -33,7 +29,7 @@ extension Simulation {
   /// Precedes an answer, whose entries perhaps no node has applied. They must be on the disks of a majority. The oracle then
   /// takes them for committed, so it fails if a later leader lacks one.
   mutating func commitAnswered(_ node: Int) {
-    guard options.leadersMayLag, let replica = nodes[node].replica,
+    guard draws.has(.earlyAnswers), let replica = nodes[node].replica,
       replica.core.commit > oracle.lastCommitted
     else { return }
     let indexes: ClosedRange<UInt64> = oracle.lastCommitted + 1...replica.core.commit
@@ -58,7 +54,7 @@ extension Simulation {
         >= membership.quorum
     }
     if hasMajority(replica.core.membership) { return replica.core.membership }
-    guard options.leadersMayLag, entry.index > replica.core.durable,
+    guard draws.has(.earlyAnswers), entry.index > replica.core.durable,
       replica.core.membershipIndex > replica.core.commit
     else { return nil }
     let index: UInt64 = min(replica.core.commit, oracle.lastCommitted)
@@ -75,7 +71,7 @@ extension Simulation {
   /// Checks that a read which began now would wait for all that this process has acknowledged, and not for a full disk.
   mutating func checkAnswered(_ node: Int, _ replica: Replica<SimulatedDisk>) {
     let index: UInt64 = nodes[node].lastAnswered
-    guard options.leadersMayLag, index > nodes[node].lastCommit else { return }
+    guard draws.has(.earlyAnswers), index > nodes[node].lastCommit else { return }
     let isFull: Bool = replica.diskFullError != nil
     if isFull, replica.core.canPropose {
       oracle.fail(
@@ -92,7 +88,9 @@ extension Simulation {
 
   /// Checks a leader that has appended entries after `index`. Only a single write may be larger than the window.
   mutating func checkWindow(_ node: Int, _ replica: Replica<SimulatedDisk>, after index: UInt64) {
-    guard options.leadersMayLag, hasFiniteDisks, replica.core.log.lastIndex > index else { return }
+    guard draws.has(.earlyAnswers), hasFiniteDisks, replica.core.log.lastIndex > index else {
+      return
+    }
     let unstored: [FrameHeader] = replica.states.pending.filter {
       $0.header.kind.hasRecords && $0.body.isEmpty && $0.header.term == replica.core.hard.term
     }.map(\.header)

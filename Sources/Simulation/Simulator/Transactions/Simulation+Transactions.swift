@@ -6,12 +6,8 @@ import SimulatedDisk
 
 /// Connects `TransactionClients` to the simulated cluster.
 extension Simulation {
-  var hasTransactions: Bool {
-    verdict.profile == .transactions || verdict.profile == .bucket && options.seed / 3 % 2 == 1
-  }
-
   mutating func startTransactions() {
-    guard hasTransactions else { return }
+    guard draws.has(.transactions) else { return }
     transactions = TransactionClients(seed: options.seed)
     queue.add(.transactions, at: Plan.second / 2)
   }

@@ -1,6 +1,5 @@
 import ClusterProtocol
 import Coordinators
-import Mutants
 import Replication
 import LogState
 import Raft
@@ -8,12 +7,6 @@ import SimulatedDisk
 
 /// Administrators that race to create, rotate and delete a few users, and to change their rules.
 extension Simulation {
-  /// Lower seeds keep the runs in which they have found bugs and mutants.
-  var hasUsers: Bool {
-    options.seed >= 1_800_000_000 || options.mutant == .snapshotWithoutUsers
-      || options.mutant == .usersJudgedByApplied
-  }
-
   mutating func changeUsers(isSecond: Bool) {
     if !isSecond {
       queue.add(.users(isSecond: false), at: now + 200_000_000 + workload.random.below(600_000_000))
@@ -59,6 +52,7 @@ extension Simulation {
       return
     }
     let users: ReplayedUsers = oracle.state(at: oracle.lastCommitted).users
+    verdict.count("changes of users")
     if let fault = users.fault { return oracle.fail("users: \(fault)") }
     if revision > users.revision || users.history[Int(revision) - 1] != changes {
       oracle.fail("users: the acknowledged revision \(revision) is not committed")

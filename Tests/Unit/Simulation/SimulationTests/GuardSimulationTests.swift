@@ -1,15 +1,10 @@
-import Raft
 import Simulator
 import Testing
 
 @Suite struct GuardSimulationTests {
   /// Expects that the runs pass, and that each of these things has happened in one of them.
-  private func expect(_ events: [String], in profile: Profile, seeds: [UInt64], seconds: UInt64) {
-    let verdicts = seeds.map { seed in
-      var options = Simulation.Options(seed: seed)
-      (options.duration, options.profile) = (seconds * 1_000_000_000, profile)
-      return Case(options).run()
-    }
+  private func expect(_ events: [String], in runs: [Simulation.Options]) {
+    let verdicts: [Simulation.Verdict] = runs.map { $0.run() }
     #expect(verdicts.allSatisfy { $0.breach == nil }, "\(verdicts)")
     for event in events {
       #expect(verdicts.contains { $0.counts[event, default: 0] > 0 }, "\(event): \(verdicts)")
@@ -25,12 +20,20 @@ import Testing
     let faults = [
       "indexRebuilt", "indexDiskFull", "diskFull", "restored", "bucketRead", "openTransaction",
     ]
-    expect(outcomes + faults, in: .guards, seeds: [2, 6, 16], seconds: 15)
+    let runs: [Simulation.Options] = [
+      .init(.guards, under: .history, seed: 2, seconds: 15),
+      .init(
+        .guards, under: .crash, with: .bucket, .eviction, .packsByAge, .busyLogs, seed: 6,
+        seconds: 15),
+      .init(.guards, under: .space, with: .busyLogs, seed: 16, seconds: 15),
+    ]
+    expect(outcomes + faults, in: runs)
   }
 
   @Test(.inSimulatorBuild)
   func `holds end on full disks, and a leader refuses what needs a full follower`() {
     expect(
-      ["holdEnded", "removalRefused", "deletionRefused"], in: .holds, seeds: [2, 4], seconds: 16)
+      ["holdEnded", "removalRefused", "deletionRefused"],
+      in: [2, 4].map { Simulation.Options(.holds, seed: $0, seconds: 16) })
   }
 }

@@ -31,6 +31,14 @@ import Testing
     #expect(right.run().breach == nil, "without the mutant the plan must pass")
   }
 
+  @Test func `a case keeps the faults and features of a mutant that is taken out`() {
+    var options = Simulation.Options(seed: 4)
+    options.mutant = .snapshotWithoutVectors
+    var stored = Case(options)
+    stored.mutant = nil
+    #expect(Draws(stored.options).description == Draws(options).description)
+  }
+
   @Test func `a case repeats the run that its options give`() {
     var options = Simulation.Options(seed: 4)
     options.nodes = 3

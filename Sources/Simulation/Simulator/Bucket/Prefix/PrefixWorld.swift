@@ -24,9 +24,10 @@ final class PrefixWorld {
 
   init(_ options: Simulation.Options) {
     self.options = options
-    bucket = SimulatedBucket(seed: options.seed, nodes: 0)
+    let draws: Draws = Draws(options)
+    bucket = SimulatedBucket(draws, nodes: 0)
     random = SeededRandom(seed: options.seed)
-    verdict = Simulation.Verdict(seed: options.seed, nodes: 1, profile: .prefix)
+    verdict = Simulation.Verdict(draws: draws, nodes: 1)
   }
 
   var store: SimulatedStore { bucket.store }
