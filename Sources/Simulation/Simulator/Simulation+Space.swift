@@ -83,9 +83,13 @@ extension Simulation {
   /// - Parameter keepsOne: false to delete all named logs.
   mutating func makeSpace(percent: Int, keepsOne: Bool = true) {
     trim(percent: percent)
-    for name in NamedClients.names.dropLast(keepsOne ? 1 : 0)
-      + (keepsOne ? [] : StateKind.logs + KeyedClients.logs + HoldClients.logs + [GuardClients.log])
-    {
+    let others: [String] =
+      StateKind.logs + KeyedClients.logs + HoldClients.logs + [GuardClients.log]
+    deleteLogs(keepsOne ? NamedClients.names.dropLast() : NamedClients.names + others)
+  }
+
+  mutating func deleteLogs(_ names: [String]) {
+    for name in names {
       guard let leader, let replica = nodes[leader].replica, replica.latest.logs[name] != nil else {
         continue
       }

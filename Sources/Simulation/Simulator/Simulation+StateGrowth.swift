@@ -48,6 +48,12 @@ extension Simulation {
     endTurn(leader)
   }
 
+  /// Whether the plan has grown the state, and the disks may be too full for commands.
+  var hasStateStoppedCommands: Bool {
+    leader.map { mayLackSpace($0, for: \.commands) } == true
+      && plan.steps.contains { if case .growState = $0.fault { true } else { false } }
+  }
+
   private func batchOfNewProducers() -> AppendBatch {
     let batch: AppendBatch = AppendBatch()
     batch.isSequenced = true

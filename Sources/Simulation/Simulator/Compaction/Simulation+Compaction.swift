@@ -197,7 +197,7 @@ extension Simulation {
   }
 
   /// Extends a run until each key has at most one record, and no tombstone but a log's last record. Full disks stay full, unless another program
-  /// has taken from their reserve.
+  /// has taken from their reserve, or other clients' state has taken the margins.
   mutating func waitForCompaction() {
     let end: UInt64 = now + 20 * Plan.second
     while oracle.breach == nil, let obsolete = keyed?.model.obsolete {
@@ -206,6 +206,7 @@ extension Simulation {
         return oracle.fail("compaction: no progress without faults: \(obsolete) stays")
       }
       if hasLostSpace { makeSpace(percent: 100, keepsOne: false) }
+      if now + 10 * Plan.second > end, hasStateStoppedCommands { deleteLogs(StateKind.logs) }
       run(until: now + Plan.second / 4)
     }
   }

@@ -106,11 +106,6 @@ extension Simulation {
     waitForCleaning()
   }
 
-  private var hasStateStoppedCommands: Bool {
-    leader.map { mayLackSpace($0, for: \.commands) } == true
-      && plan.steps.contains { if case .growState = $0.fault { true } else { false } }
-  }
-
   /// Deletes all other records. The leader's disk must then have little more than the backlog, however old that is.
   private mutating func waitForCleaning() {
     guard draws.choice("final cleaning", among: [true, false]) || verdict.profile == .drain,
