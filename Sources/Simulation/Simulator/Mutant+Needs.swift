@@ -32,7 +32,8 @@ extension Mutant {
     case .preVotesCountedAsVotes, .staleVotesCounted, .voteNotPersisted, .termSavedWithoutVote,
       .voteClearedInSameTerm:
       Needs(.elections)
-    case .readsBeforeNoOperation, .readsJoinSentRequest, .startsAtUncommitted, .readsWithoutQuorum:
+    case .readsBeforeNoOperation, .readsJoinSentRequest, .startsAtUncommitted, .readsWithoutQuorum,
+      .duplicateAnsweredEarly:
       Needs(.reads)
     case .tornNodeVotes, .confirmedByFirstAppend, .lateSurveyCounted: Needs(.torn)
     case .changeBeforeNoOperation, .ignoresElectedNonMember, .leaderCountsItselfEarly,
@@ -40,7 +41,7 @@ extension Mutant {
       Needs(.members)
     case .leadsWithFailedDisk, .answersOutOfOrder: Needs(.disk)
     case .doubtWaitsForAll: Needs(.gone)
-    case .resendsWholeLog, .forwardsAgain, .truncatesOnShortAppend, .duplicateAnsweredEarly:
+    case .resendsWholeLog, .forwardsAgain, .truncatesOnShortAppend:
       Needs(.net)
     case .staleAnswersCounted, .entriesFromThePast: Needs(.late)
     case .electsWithoutProof: Needs(.links)

@@ -99,7 +99,7 @@ extension PlanWriter {
   /// entries again.
   mutating func torn() {
     if random.oneIn(4) { return lateReplies() }
-    if random.oneIn(4) { return partialCatchUp() }
+    if random.oneIn(2) { return partialCatchUp() }
     // The damaged follower gets one entry per message, so that it needs several disk writes to catch up.
     let isSlow = random.oneIn(2)
     if isSlow { plan.conditions.appendBytes = 1 }
@@ -146,8 +146,12 @@ extension PlanWriter {
       wait(500...900)
       add(.cut(from: [.leader] + followers[(nodes / 2)...], to: behind, bothWays: true))
       // With a slow disk, one write holds many entries, all of which the damage hits.
-      add(.slowDisk(damaged, by: ms(40...150)))
+      let slowness: UInt64 = ms(40...150)
+      add(.slowDisk(damaged, by: slowness))
       wait(300...700)
+      // The clients pause, so that the last write is an acknowledged one.
+      add(.silence(for: 2 * slowness))
+      time += 2 * slowness
       add(.damageTail(damaged, downFor: ms(1...40)))
       add(.slowDisks(by: 0), after: 1_000)
       add(.ambush(at: .heardOfLoss, .crash(power: random.oneIn(2), downFor: ms(2_000...3_000))))

@@ -35,8 +35,9 @@ extension Simulation {
       workload.consumers[number].node = workload.random.below(nodes.count)
       return
     }
-    // Sometimes the consumer stops, and a new one starts at another offset.
-    if workload.random.oneIn(80) { workload.consumers[number].next = nil }
+    // Sometimes the consumer stops, and a new one starts at another offset. Look-ups by time must be frequent, to meet the
+    // short moments in which a server has records that will be replaced.
+    if workload.random.oneIn(number % 2 == 1 ? 5 : 80) { workload.consumers[number].next = nil }
     do throws(CommitLogError) {
       if workload.consumers[number].next == nil {
         workload.consumers[number].next = try firstOffset(number, node, replica)
