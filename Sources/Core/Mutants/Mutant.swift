@@ -273,6 +273,8 @@ package enum Mutant: String, CaseIterable, Codable, Sendable {
   case reliesOnFullFollower
   /// Breaks rule 39: a deletion waits for a follower that cannot catch up.
   case deletionAwaitsFullFollower
+  /// Breaks rule 39: a full follower keeps a reserve for state that the leader has deleted, and so never reaches the deletion.
+  case reserveKeepsDeletedState
   /// Breaks the queues' invariant 1: a new leader looks for plain jobs only among those that are written later.
   case newLeaderSkipsJobs
   /// Breaks the queues' invariant 2: the outputs of a job that the worker has lost are stored.
@@ -335,4 +337,8 @@ package enum Mutant: String, CaseIterable, Codable, Sendable {
   case movedClusterOwnsAlone
   /// Breaks the bucket's invariant 6: a history goes on uploading and deleting after another has taken over.
   case bucketIgnoresOwner
+  /// Breaks the bucket's invariant 6: copies of one cluster write the same claim, and each takes the other's for its own.
+  case copiesShareClaim
+  /// Breaks the bucket's invariant 3: while rehearsals fail, nobody examines an object that a reader has reported.
+  case suspectsAwaitRehearsal
 }

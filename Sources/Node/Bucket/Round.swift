@@ -73,6 +73,7 @@ final class Round<D: Disk> {
   /// While rehearsals fail, no repair looks at the suspects. But servers must learn which copies not to evict.
   private func examineSuspects(left: Int = 8, then: @escaping Step<D>.Next) throws -> Step<D> {
     guard session.unproven != nil, left > 0, !session.suspects.isEmpty,
+      !Mutant.suspectsAwaitRehearsal.isOn,
       let object = draft.packs.first(where: {
         session.suspects.contains($0.name) && session.damaged[$0.name] == nil
       })

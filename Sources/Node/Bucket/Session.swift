@@ -76,7 +76,9 @@ final class Session<D: Disk> {
     movedOwner = hasMoved ? ObjectName(state.manifest)?.owner : nil
     unnotedOwner =
       state.notes.voters.isEmpty && !state.isOwned ? ObjectName(state.manifest)?.owner : nil
-    site = CRC32C.checksum(Array(addresses.joined(separator: " ").utf8))
+    site =
+      Mutant.copiesShareClaim.isOn
+      ? 0 : CRC32C.checksum(Array(addresses.joined(separator: " ").utf8))
     for name in state.notes.damaged.compactMap({ ObjectName($0) }) {
       damaged[name] = "an earlier leader has found that"
       suspects.insert(name)

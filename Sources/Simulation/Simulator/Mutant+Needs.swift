@@ -70,7 +70,7 @@ extension Mutant {
 
     // Full disks
     case .dropsWhenFull, .admitsByOwnDisk, .reserveIsFreeSpace, .fullFollowerWaits,
-      .reserveIgnoresState:
+      .reserveIgnoresState, .reserveKeepsDeletedState:
       Needs(.space)
     case .stateAheadCountsAsApplied: Needs(.space, with: .namedLogs, .packs, .busyLogs)
     // A sorted pack is hardly ever larger than its segment.
@@ -111,7 +111,8 @@ extension Mutant {
       .delayedEndAccepted:
       Needs(.transactions)
     case .snapshotWithoutTransactions: Needs(.transactions, under: .trims)
-    case .endNeedsSpace: Needs(.transactions, under: .space, with: .busyLogs)
+    case .endNeedsSpace:
+      Needs(.transactions, under: .space, with: .busyLogs)
     case .historyKeepsTransactions: Needs(.transactions, under: .history)
 
     // The bucket
@@ -120,7 +121,7 @@ extension Mutant {
       Needs(.bucket, with: .eviction, .packsByAge)
     case .sweepIgnoresRestorePoints: Needs(.bucket, with: .sweeps)
     case .takeOverKeepsNothing, .garbageIgnoresKeptPoints, .movedClusterOwnsAlone,
-      .bucketIgnoresOwner:
+      .bucketIgnoresOwner, .copiesShareClaim, .suspectsAwaitRehearsal:
       Needs(.prefix)
 
     // Queues

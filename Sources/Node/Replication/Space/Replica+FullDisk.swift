@@ -145,7 +145,7 @@ extension Replica {
       index == nil || maintenance.packing.awaitsSpace || maintenance.isExhausted(facts(at: now))
     {
       space.plannedAhead = index
-      disk.meter.planAhead(for: ahead.state)
+      if !Mutant.reserveKeepsDeletedState.isOn { disk.meter.planAhead(for: ahead.state) }
     }
     if core.role == .leader {
       if !room.takes(records: waitingBytes) { handOver() }
