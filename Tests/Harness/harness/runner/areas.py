@@ -15,8 +15,9 @@ AREAS = {
     "queues": ["JobsTests", "QueueTests", "LogStateTests"],
     "recovery": ["CommitLogTests", "ReplicaRecoveryTests"],
     "security": ["AccessControlTests", "AccessGateTests", "AccessTokensTests", "attacks", "FuzzTests", "TLSTests"],
+    "simulator": ["SimulationTests"],
     "storage": ["CommitLogTests", "DiskPlannerTests", "DiskSpaceTests", "PackTests"],
-    "tools": ["BenchTests", "SimulationTests", "loads"],
+    "tools": ["BenchTests", "loads"],
 }
 
 
