@@ -77,7 +77,7 @@ import Testing
   }
 
   /// What a consumer of these logs reads from `position` on, as log and offset; nil if it is told that it has lost records.
-  private func consume(
+  func consume(
     _ node: Group.Node, _ names: Set<String>, from position: inout OrderPosition?, most: Int = .max
   ) throws -> [String]? {
     let reader = OrderReader(node.engine, reach: .disk)
@@ -193,6 +193,26 @@ import Testing
         try consume(group[node], ["quiet", "busy"], from: &position, most: most))
     }
     #expect(found == all)
+  }
+
+  @Test func `a server that lags does not go on in a deleted log that a consumer has skipped`()
+    throws
+  {
+    let (group, leader, away) = try filled(3)
+    var position: OrderPosition?
+    func next(_ most: Int, on number: Int) throws -> [String]? {
+      try consume(group[number], ["quiet", ""], from: &position, most: most)
+    }
+    #expect(try next(2, on: leader) == ["quiet0", "0"])
+    group.cutOff = [away]
+    change(group, "quiet", .delete)
+    #expect(try next(2, on: leader) == ["1", "2"])
+    #expect(try next(2, on: away) == [], "it would leave a gap after quiet0")
+    group.cutOff = []
+    group.run(milliseconds: 5_000) {
+      group[away].applied.position == group[leader].applied.position
+    }
+    #expect(try next(2, on: away) == ["3", "4"])
   }
 
   @Test
@@ -327,6 +347,31 @@ import Testing
     group.run(milliseconds: 5_000)
     #expect(try records(group[away], "quiet") == Array(0..<Self.rounds) + [Self.rounds - 1])
     #expect(group.change(leader, removal) == .done)
+  }
+
+  /// Segments that stayed at their limit would let each new one outdate the next snapshot, too.
+  @Test func `a leader keeps no segments for a follower whose snapshot is too old`() throws {
+    let (group, leader, away) = try filled(3, away: true)
+    let other: Int = 6 - leader - away
+    func appendAndDelete(_ count: Int) throws {
+      for _ in 0..<count { group.propose(leader, Array(repeating: 0, count: 1_000), to: "busy") }
+      let end: UInt64 = group.offsets("busy", on: leader).upperBound
+      change(group, "busy", .truncate(before: end))
+      for _ in 0..<2 { try pack(group, leader, other) }
+    }
+    try pack(group, leader, other)
+    group.holdsFetches = true
+    group.cutOff = []
+    group.run(milliseconds: 2_000)
+    let first: UInt64 = group[leader].engine.firstIndex
+    try appendAndDelete(20)
+    #expect(group[leader].engine.firstIndex == first, "the snapshot is still of use")
+    try appendAndDelete(80)
+    try #require(group[away].catchUp.isSnapshot && group[leader].engine.firstIndex > first)
+    #expect(group[leader].engine.segmentCount <= 3)
+    group.holdsFetches = false
+    group.run(milliseconds: 5_000)
+    #expect(group[away].applied.position == group[leader].applied.position)
   }
 
   @Test
