@@ -86,4 +86,14 @@ import Testing
       ![admits(nil), admits(22..<31), admits(21..<30), admits(isGap: false, 21..<31)].contains(true)
     )
   }
+
+  @Test func `after a full disk, the segments that a follower has needed are freed, too`() throws {
+    var disk = disk(.none, (.segment, 0))
+    disk.isSweeping = true
+    disk.terms.needed = 5
+    #expect(try disk.run() == [.wait(.follower)] && !CleaningPlanner(disk.layout).isSwept)
+    disk.terms.needed = .max
+    _ = try disk.run()
+    #expect(disk.files[0].isPack && CleaningPlanner(disk.layout).isSwept)
+  }
 }

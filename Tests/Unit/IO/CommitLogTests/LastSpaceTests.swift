@@ -71,4 +71,31 @@ import Testing
     }
     Issue.record("the truncation never ended")
   }
+
+  @Test func `a pack does not take the reserve's file for checkpoints`() throws {
+    let disk = SimulatedDisk()
+    disk.volume = .init(size: 1 << 20)
+    let reserve = try SimulatedLog("/log", disk: disk, options: options).reserve
+    try reserve.refill(to: ReserveSizes(checkpoint: 4096), checkpointBytes: 4096)
+    disk.volume?.appetite = .max
+    #expect(throws: CommitLogError.diskFull(file: "/log/pack")) {
+      _ = try reserve.create("/log/pack", bytes: 1000)
+    }
+    _ = try reserve.create("/log/checkpoint", bytes: 4096, isCheckpoint: true)
+  }
+
+  @Test func `the reserve reuses a file that was claimed before and after a crash`() throws {
+    let (disk, wanted) = (SimulatedDisk(), ReserveSizes(others: [4096]))
+    disk.volume = .init(size: 1 << 20)
+    let reserve = try SimulatedLog("/log", disk: disk, options: options).reserve
+    _ = try reserve.create("/log/old", bytes: 4096)
+    disk.volume?.appetite = .max
+    try reserve.refill(to: wanted, checkpointBytes: 0)
+    try #require(reserve.largestFile == 0)
+    // A crash between the claim and the removal leaves this second name.
+    reserve.claim("/log/old")
+    try reserve.remove("/log/old")
+    try reserve.refill(to: wanted, checkpointBytes: 0)
+    #expect(reserve.largestFile == 4096)
+  }
 }

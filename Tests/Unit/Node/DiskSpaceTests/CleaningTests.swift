@@ -167,6 +167,21 @@ import Testing
     }
   }
 
+  @Test func `a pack that a crash has left beyond the floor goes to the reserve`() throws {
+    let group = try filled()
+    let engine = group[1].engine
+    group.limit(1, room: 1 << 20)
+    try group[1].disk.maintenance.write(
+      1...engine.segmentEnds[0], bytes: nil, group[1].packingRun(at: group.now))
+    group.besiege(1)
+    let wanted = ReserveSizes(others: Array(repeating: 1 << 20, count: 8))
+    try engine.reserve.refill(to: wanted, checkpointBytes: 0)
+    let before: UInt64 = engine.reserve.held.all
+    try engine.cutPacksAtFloor()
+    try engine.reserve.refill(to: wanted, checkpointBytes: 0)
+    #expect(engine.packs.isEmpty && engine.reserve.held.all > before)
+  }
+
   @Test func `a file that a reader has open is not reused`() throws {
     let group = try filled()
     let stores = try group.disks[0].paths.filter {
