@@ -340,7 +340,8 @@ let tests: [Target] = [
   test("Unit/Core", "RaftCoreTests", uses: "Raft", "TestSupport"),
   test(
     "Unit/Client", "DistlogClientTests",
-    uses: "Protobuf", "GRPCWire", "LogAPI", "TLS", "RPC", "DistlogClient", "TestSupport",
+    uses: "Protobuf", "GRPCWire", "LogAPI", "CommitLog", "TLS", "RPC", "DistlogClient",
+    "TestSupport",
     products: nio + [
       tracing, .product(name: "InMemoryTracing", package: "swift-distributed-tracing"),
     ]),

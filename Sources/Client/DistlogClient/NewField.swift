@@ -51,11 +51,10 @@ struct NewField: Sendable {
 extension Seeds {
   /// Throws FEATURE_LEVEL if the request sets a field that a server of the cluster may ignore.
   nonisolated func admit(
-    _ request: [UInt8], to path: String, before limit: ContinuousClock.Instant,
-    fields: [NewField] = NewField.all
+    _ request: [UInt8], to path: String, before limit: ContinuousClock.Instant
   ) async throws(DistlogError) {
     guard featureLevel.read({ $0 }) < NewField.level,
-      let field = fields.first(where: { $0.isSet(in: request, to: path) })
+      let field = newFields.read({ $0 }).first(where: { $0.isSet(in: request, to: path) })
     else { return }
     // The level may have risen meanwhile, and the leader knows that first.
     let channel = try await leader(before: limit, retries: false)

@@ -19,6 +19,7 @@ actor Seeds {
   nonisolated let warnings: Warnings
   /// The cluster's feature level, according to the server that was asked last.
   nonisolated let featureLevel: Monitor<UInt32> = Monitor(0)
+  nonisolated let newFields: Monitor<[NewField]> = Monitor(NewField.all)
   private var credentials: ClientCredentials
   nonisolated let eventLoop: any EventLoop
   private var addresses: [ServerAddress]

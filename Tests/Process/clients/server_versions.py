@@ -14,7 +14,7 @@ import distlog
 import grpc
 from distlog import versions
 from harness import checks, clusters, servers
-from harness.checks import HANG, equal
+from harness.checks import HANG, equal, true
 from harness.clients import pythonlibrary
 from harness.clients.pythonlibrary import raises
 from harness.clients.stubs import log_pb2 as pb
@@ -93,6 +93,9 @@ def a_new_field_is_refused_until_the_level_has_risen(cluster: clusters.Cluster) 
         leader.level = 11
         equal(raises(distlog.DistlogError, lambda: calls_for("UTC"), "level 12 for zones").reason, "FEATURE_LEVEL")
         equal(leader.calls, ["GetServers"])
+        with mock.patch.dict(versions.NEW_FIELDS, {"log.v1.ConsumeRequest.limit": "limits"}):
+            raises(distlog.DistlogError, lambda: list(client.consume(limit=1)), "level 12 for limits")
+        true("ConsumeStream" not in leader.calls, f"the calls are {leader.calls}")
         leader.level = 12
         equal(calls_for("UTC"), ["GetServers", "SetSchedule"])
         equal(calls_for("UTC"), ["SetSchedule"])
@@ -112,6 +115,8 @@ def a_new_cluster_takes_new_fields(cluster: clusters.Cluster) -> None:
     with mock.patch.dict(versions.NEW_FIELDS, ZONES), pythonlibrary.connect(cluster.nodes[0]) as client:
         client.create_queue("q")
         equal(client.set_schedule("q", "nightly", cron="@daily", zone="UTC").zone, "UTC")
+    listed = clusters.servers_of(cluster.nodes[0], timeout=HANG)
+    equal((versions.FLOOR + 1, versions.LEVEL), (listed.feature_level,) * 2, "the level that the library guards")
 
 
 if __name__ == "__main__":

@@ -4,6 +4,8 @@ import Protobuf
 import RPC
 import Testing
 
+import enum CommitLog.FeatureLevel
+
 @testable import DistlogClient
 
 @Suite struct EarlierServerTests {
@@ -36,27 +38,46 @@ import Testing
       questions.read { $0 += 1 }
       return Ending(.ok, after: list.serialized())
     }
-    let fields: [NewField] = [NewField("zones", in: ["SetSchedule"], at: [2, 3])]
-    try await ScriptedServer.with([getServers]) { client in
-      func admit(zone: String, to method: String = "SetSchedule") async throws {
-        var (request, schedule) = (SetScheduleRequest(), Schedule())
-        (schedule.name, schedule.zone) = ("nightly", zone)
-        (request.schedule, request.dryRun) = (schedule, true)
-        try await client.seeds.admit(
-          request.serialized(), to: "/log.v1.Queues/" + method, before: .now + .seconds(50),
-          fields: fields)
+    let lists = RPCMethod(path: LogMethod.listLogs.path, shape: .unary) { _ in Ending(.ok) }
+    try await ScriptedServer.with([getServers, lists]) { client in
+      client.seeds.newFields.read {
+        $0 = [
+          NewField("prefixes", in: ["ListLogs"], at: [1]),
+          NewField("limits", in: ["ConsumeStream"], at: [32]),
+        ]
       }
-      try await admit(zone: "")
-      try await admit(zone: "UTC", to: "RunSchedule")
-      #expect(questions.read { $0 } == 0)
-      let error = await #expect(throws: DistlogError.self) { try await admit(zone: "UTC") }
-      #expect(error?.description == "FEATURE_LEVEL: the cluster needs feature level 12 for zones")
+      _ = try await client.logs()
+      let call = await #expect(throws: DistlogError.self) { try await client.logs(prefix: "a") }
+      #expect(call?.description == "FEATURE_LEVEL: the cluster needs feature level 12 for prefixes")
+      let read = await #expect(throws: DistlogError.self) {
+        var options = ConsumeOptions()
+        options.limit = 1
+        for try await _ in client.consume(options) {}
+      }
+      #expect(read?.description == "FEATURE_LEVEL: the cluster needs feature level 12 for limits")
       level.read { $0 = 12 }
-      try await admit(zone: "UTC")
+      _ = try await client.logs(prefix: "a")
       let asked: Int = questions.read { $0 }
-      try await admit(zone: "UTC")
+      _ = try await client.logs(prefix: "a")
       #expect(questions.read { $0 } == asked)
     }
+  }
+
+  @Test func `a new field is found inside a message, and only in its method`() {
+    let field = NewField("zones", in: ["SetSchedule"], at: [2, 3])
+    func isSet(zone: String, to method: String) -> Bool {
+      var (request, schedule) = (SetScheduleRequest(), Schedule())
+      (schedule.name, schedule.zone) = ("nightly", zone)
+      (request.schedule, request.dryRun) = (schedule, true)
+      return field.isSet(in: request.serialized(), to: "/log.v1.Queues/" + method)
+    }
+    #expect(isSet(zone: "UTC", to: "SetSchedule"))
+    #expect(!isSet(zone: "", to: "SetSchedule"))
+    #expect(!isSet(zone: "UTC", to: "RunSchedule"))
+  }
+
+  @Test func `the client guards the newest feature level`() {
+    #expect(NewField.level == FeatureLevel.current)
   }
 
   @Test func `a cluster that is starting is not taken for one of a lower level`() async throws {
@@ -67,10 +88,9 @@ import Testing
       return Ending(.ok, after: list.serialized())
     }
     try await ScriptedServer.with([getServers]) { client in
+      client.seeds.newFields.read { $0 = [NewField("erasures", in: ["Erase"], at: [])] }
       let error = await #expect(throws: DistlogError.self) {
-        try await client.seeds.admit(
-          [], to: LogMethod.erase.path, before: .now + .seconds(50),
-          fields: [NewField("erasures", in: ["Erase"], at: [])])
+        try await client.seeds.admit([], to: LogMethod.erase.path, before: .now + .seconds(50))
       }
       #expect(error?.reason == "NO_LEADER")
     }
