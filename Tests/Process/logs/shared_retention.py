@@ -59,6 +59,20 @@ def the_retention_of_a_removed_server_ends_and_a_compacted_log_keeps_its_keys(cl
     cluster.client("log", "set", "prices", "--compact", "off", text=b"", code=64, says="permanently remove records")
 
 
+@check
+def retaining_on_full_disks_is_one_of_the_settings(cluster):
+    """GroupSpaceTests shows what it does. This shows that the flag arrives there."""
+    def differs():
+        alarms = rpc.ClusterStub(Client(cluster.leader()).channel).GetStatus(pb.GetStatusRequest(), timeout=HANG).alarms
+        return any(each.kind == "RETENTION_DIFFERS" for each in alarms)
+    within(HANG, lambda: not differs(), "the two members agree")
+    second = cluster.nodes[1]
+    second.terminate()
+    second.flags = [*second.flags, "--logs-retain-when-full", "on"]
+    cluster.start([second]).await_followers()
+    within(HANG, differs, "the leader notices the setting")
+
+
 def main():
     checks.give_up_after(300)
     with servers.Workspace() as workspace:
