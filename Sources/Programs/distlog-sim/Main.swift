@@ -77,6 +77,7 @@ import Simulator
     if let name = featureNames?.first(where: { Feature(name: $0) == nil }) {
       throw ValidationError("there is no feature \(name); --help lists them")
     }
+    try validateThatFeaturesFit()
     guard part >= 1, part <= parts else { throw ValidationError("--part must be 1 to --parts") }
     if Mutant.available.isEmpty, mutant != nil || mutants || listMutants {
       throw ValidationError(
@@ -92,6 +93,17 @@ import Simulator
       profile.flatMap(Profile.init) ?? mutant.flatMap(Mutant.init)?.needs.profile
     guard let own, let faults = Profile(rawValue: name), own.mayBorrow(faults) else {
       throw ValidationError("--faults needs a --profile that can run under the faults of \(name)")
+    }
+  }
+
+  /// A child process gets some of the seeds, which need not have each feature.
+  private func validateThatFeaturesFit() throws {
+    guard !isChild, !mutants else { return }
+    for feature in options(seed).features ?? []
+    where !(seed..<seed + seeds).contains(where: { Draws(options($0)).has(feature) }) {
+      throw ValidationError(
+        "none of these runs can have \(feature.name): it needs another profile, or a further feature"
+      )
     }
   }
 

@@ -67,13 +67,15 @@ package enum Feature: CaseIterable, Sendable {
       (profile == .transactions ? 100 : share(50, if: profile == .bucket), "transactions")
     case .namedLogs: (share(50, if: isPlain, always: profile.addsClients), "appends to named logs")
     case .packs: (share(75, if: run.has(.namedLogs), always: needsPacks), "segments packed")
-    case .packsByAge: (share(67, if: mayPack), "segments packed")
-    case .busyLogs: (share(50, if: run.has(.packs) && profile != .holds), "appends to named logs")
+    case .packsByAge: (share(67, if: mayPack), "packing runs with an age")
+    case .busyLogs:
+      (share(50, if: run.has(.packs) && profile != .holds), "large appends to named logs")
     case .users: (share(75, if: isPlain), "changes of users")
     case .waivers: (share(75, if: isPlain), "waived notices")
     case .earlyAnswers:
       (share(75, if: profile != .prefix, always: run.faults == .slow), "early answers")
-    case .laggingLeader: (share(50, if: isPlain && run.has(.earlyAnswers)), "early answers")
+    case .laggingLeader:
+      (share(50, if: isPlain && run.has(.earlyAnswers)), "delayed writes of leaders")
     case .cacheMisses: (share(25, if: isPlain), "reads of uncached entries")
     case .differentRetentions: (share(50, if: profile == .clocks), "log start moves")
     case .oldPacks: (share(25, if: mayPack && mayBeOld), "segments packed by an old version")

@@ -173,6 +173,7 @@ extension Simulation {
         }
         let isBusy =
           draws.has(.busyLogs) && request.log != nil && request.log != NamedClients.names.last
+        if isBusy { verdict.count("large appends to named logs") }
         let padding: [UInt8] = self.padding(isBusy ? 2_000 : 0)
         batch.add(
           request.values.map { value in

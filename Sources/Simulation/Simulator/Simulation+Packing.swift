@@ -39,6 +39,7 @@ extension Simulation {
   mutating func pack(_ node: Int, _ replica: Replica<SimulatedDisk>, _ run: PackingRun) {
     let before = storedBytes(replica)
     noteLocalEntries(node, replica.engine)
+    if replica.settings.maintenance.packAfter != nil { verdict.count("packing runs with an age") }
     let result = replica.disk.maintenance.pack(run)
     replica.measured(replica.disk.meter.measure())
     checkGrowth(node, replica, since: before, run)

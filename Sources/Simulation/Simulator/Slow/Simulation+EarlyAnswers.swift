@@ -23,6 +23,7 @@ extension Simulation {
     guard draws.has(.laggingLeader), !isHealed, isLeader(node) else {
       return 0
     }
+    verdict.count("delayed writes of leaders")
     return diskRandom.below(4_000_000 as UInt64)
   }
 

@@ -3,7 +3,7 @@ import Simulator
 import Testing
 
 extension Trait where Self == ConditionTrait {
-  /// For tests that need mutants or many runs. Only the simulator's own build has mutants, and it is optimized.
+  /// For tests that need mutants or many runs. Only CI's build has mutants, and it is optimized.
   static var inSimulatorBuild: Self {
     .disabled(if: Mutant.available.isEmpty, "`make ci` runs it")
   }
