@@ -81,7 +81,7 @@ test-release: deps-test release certs ## check the programs that are shipped, an
 
 test-long: deps-test release certs ## endurance runs, further variants of scripts, and long lists of seeds; also with AREA or ONLY
 	@$(if $(filter-out groups,$(AREA)),,scripts/deps.sh test-long)
-	@$(SHIPPED) $(RUN_TESTS) --tier long
+	@$(if $(AREA)$(ONLY),,DISTLOG_PREVIOUS_DIR="$$(scripts/build/old.sh $(PREVIOUS))") $(SHIPPED) $(RUN_TESTS) --tier long
 	@$(if $(AREA)$(ONLY),,$(MAKE) test AREA=simulator TIER=long)
 
 test-bucket: deps-bucket ## install MinIO, and run the bucket's tests in their long form; also with ONLY

@@ -6,6 +6,7 @@ An idempotent producer writes compressed batches, which a classic group reads. T
 """
 
 # more:
+# long:
 
 import functools
 import pathlib

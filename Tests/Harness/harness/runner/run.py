@@ -151,10 +151,14 @@ def main():
         os.environ["DISTLOG_BRIEF"] = "1"
     runs = select(tiers, options.area, options.pattern)
     # Only CI's build has the mutants, and is fast enough for the simulator.
-    if options.optimized or all(map(is_simulated, runs)):
-        build = builds.OPTIMIZED
-    else:
-        build, runs = builds.QUICK, [run for run in runs if not is_simulated(run)]
+    simulated = [run for run in runs if is_simulated(run)]
+    build = builds.OPTIMIZED if options.optimized or simulated == runs else builds.QUICK
+    if simulated == runs:
+        os.environ.pop("DISTLOG_BIN_DIR", None)
+        options.build = True
+    elif simulated and (build is builds.QUICK or "DISTLOG_BIN_DIR" in os.environ):
+        runs = [run for run in runs if run not in simulated]
+        print(f"Left out: the simulator, with {len(simulated)} of the runs. AREA=simulator selects them.", file=sys.stderr)
     if options.list:
         return print(*runs, sep="\n")
     # A background job of a shell ignores SIGINT, and the programs under test would inherit that.
