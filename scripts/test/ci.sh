@@ -50,7 +50,7 @@ await_part() {
 ci() {
   part 'system packages' scripts/deps.sh test
   start_part 'build, in the background' scripts/build/ci.sh --build-tests
-  part 'other packages' make deps-test deps-bucket deps-pythons certs
+  part 'other packages' make deps-test deps-bucket certs
   part 'checks of the source' scripts/check/all.sh
   await_part
   part 'released interfaces' env DISTLOG_BIN_DIR="$PWD/.build/ci/release" .tools/venv/bin/python -B Tests/Interfaces/interfaces.py

@@ -6,7 +6,7 @@ Each check repeats a call, and lets a trace function raise KeyboardInterrupt one
 path of `send`. In calls with thousands of them, it is every N-th line. In some checks the handler first uses the client.
 """
 
-# ci: --stride 3
+# more: --stride 3
 # long:
 
 import argparse

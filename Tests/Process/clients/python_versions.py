@@ -5,8 +5,8 @@
 `make deps-pythons` installs the Pythons. `harness.clients.eventloops` has the kinds of loops.
 """
 
-# ci: 3.10 uvloop => a_cancelled_job_cancels_its_task_or_sets_its_threads_flag
-# ci: 3.14 eager => a_cancelled_job_cancels_its_task_or_sets_its_threads_flag
+# more: 3.10 uvloop => a_cancelled_job_cancels_its_task_or_sets_its_threads_flag
+# more: 3.14 eager => a_cancelled_job_cancels_its_task_or_sets_its_threads_flag
 # long: --all 3.10 uvloop => a_cancelled_job_cancels_its_task_or_sets_its_threads_flag
 # long: --all 3.14 uvloop => a_cancelled_job_cancels_its_task_or_sets_its_threads_flag
 # long: --all 3.14 eager => a_cancelled_job_cancels_its_task_or_sets_its_threads_flag

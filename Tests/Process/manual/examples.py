@@ -1,5 +1,7 @@
 """Builds and runs the programs in Examples. scripts/test/examples.sh compares what they print."""
 
+# more:
+
 import subprocess
 import sys
 

@@ -5,7 +5,7 @@
 The servers have stacks of 256 KiB, and the test clock hurries while they wait.
 """
 
-# ci:
+# more:
 # long:
 
 import contextlib

@@ -5,7 +5,7 @@ The other scripts for Celery run on the newest version. This one installs the ol
     celery_versions.py [--all]
 """
 
-# ci:
+# more:
 # long: --all
 
 import argparse

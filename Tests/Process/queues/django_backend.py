@@ -4,7 +4,7 @@
 """
 
 # ci:
-# ci: --django 5.2.20
+# more: --django 5.2.20
 # long: --django 6.0.11
 
 import argparse

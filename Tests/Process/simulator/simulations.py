@@ -10,7 +10,7 @@ Each run takes one core, and at most about a minute. The seeds are fixed, so a r
 # ci: each_mutant_is_detected --part 2 --parts 3
 # ci: each_mutant_is_detected --part 3 --parts 3
 # ci: no_run_violates_a_rule --seconds 20 --seed 101 --seeds 30
-# ci: no_run_violates_a_rule --seconds 20 --seed 131 --seeds 30
+# more: no_run_violates_a_rule --seconds 20 --seed 131 --seeds 30
 # more: no_run_violates_a_rule --seconds 20 --seed 161 --seeds 30
 # more: no_run_violates_a_rule --seconds 20 --seed 191 --seeds 30
 # more: no_run_violates_a_rule --seconds 20 --seed 221 --seeds 30
