@@ -65,6 +65,7 @@ more() {
   part "build: $1" scripts/build/old.sh "$1"
   part 'checks of the quick build' make check-build
   part "the README's make test" make test
+  part 'slow Swift tests, unoptimized' make test TIER=ci ONLY='Tests$$'
   part 'the shipped programs' make test-release TIER=test
   part 'further tests, and upgrades' env DISTLOG_PREVIOUS_DIR="$(scripts/build/old.sh "$1")" make test OPTIMIZED=1 TIER=more
 }

@@ -1,6 +1,6 @@
 """`distlog-client doctor` in setups with one fault each: it must name the cause, and have the right exit code."""
 
-# test:
+# ci:
 
 import datetime
 import json

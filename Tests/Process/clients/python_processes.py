@@ -5,7 +5,7 @@
 With --python, the programs run in that Python from conda-forge. 3.12.1 refuses to start a thread once a program has ended.
 """
 
-# test:
+# ci:
 # long: --python 3.12.1
 
 import argparse

@@ -4,7 +4,7 @@ members within five seconds.
     cluster_joining.py
 """
 
-# test:
+# ci:
 
 import random
 import shutil

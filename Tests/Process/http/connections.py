@@ -3,7 +3,7 @@
     connections.py [name of a check...]
 """
 
-# test:
+# ci:
 
 import concurrent.futures
 import contextlib

@@ -3,7 +3,7 @@
     kafka_backup.py [--old FOLDER]     with the programs of an earlier version, as in `make test-upgrade`
 """
 
-# test:
+# ci:
 
 import argparse
 import os

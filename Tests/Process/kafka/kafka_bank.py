@@ -6,7 +6,7 @@ In each round, a teller freezes inside a transaction, and the leader fails. At t
 transactions. A reader on each port follows the ledger throughout.
 """
 
-# test:
+# ci:
 # ci: --rounds 1 --protocol consumer
 # long: --rounds 18
 # long: --rounds 3 --protocol consumer

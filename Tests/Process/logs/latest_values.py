@@ -3,7 +3,7 @@
     latest_values.py [CHECK ...]
 """
 
-# test:
+# ci:
 
 import json
 import sys

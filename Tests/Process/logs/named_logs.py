@@ -3,7 +3,7 @@
     named_logs.py [--kills N] [CHECK ...]
 """
 
-# test: --kills 2
+# ci: --kills 2
 
 import argparse
 import base64

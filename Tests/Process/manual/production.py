@@ -1,6 +1,6 @@
 """The commands of docs/production.md work, and are few. A machine is a folder and a loopback address."""
 
-# test:
+# ci:
 
 import base64
 import contextlib

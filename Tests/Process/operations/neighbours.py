@@ -3,7 +3,7 @@
     neighbours.py [name of a check...]
 """
 
-# test:
+# ci:
 
 import contextlib
 import http.client

@@ -77,7 +77,7 @@ def a_script_without_a_tier_runs_in_ci(folder):
 def every_test_is_in_an_area_and_make_test_has_a_script_of_each(_):
     folders = {one.folder for one in discovery.all_runs(discovery.TIERS)}
     equal([folder for folder in folders if not any(areas.contains(area, folder) for area in areas.AREAS)], [], "in no area")
-    equal({folder for some in areas.AREAS.values() for folder in some} - folders, set(), "without tests")
+    equal(areas.SLOW_TARGETS.union(*areas.AREAS.values()) - folders, set(), "without tests")
     quick = {one.folder for one in discovery.all_runs(["test"]) if not one.is_swift}
     equal([area for area in areas.AREAS if not any(areas.contains(area, folder) for folder in quick)], ["simulator"],
           "not in `make test`")
@@ -134,7 +134,7 @@ def further_lanes_open_one_by_one_while_processors_are_idle(_):
 
 @check
 def only_swift_targets_that_start_the_programs_wait_for_their_build(_):
-    programs = {str(one): one.programs for one in discovery.all_runs(["test"]) if one.is_swift}
+    programs = {str(one): one.programs for one in discovery.all_runs(["test", "ci"]) if one.is_swift}
     equal({name: some for name, some in programs.items() if some},
           {"SimulationTests": ["distlog-sim"],
            **dict.fromkeys(["DistlogClientTests", "InteropTests", "ProcessTests"], ["distlogd", "distlog-client"])})

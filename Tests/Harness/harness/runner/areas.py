@@ -20,6 +20,9 @@ AREAS = {
     "tools": ["BenchTests", "loads"],
 }
 
+# These Swift targets take long to compile or to run without optimization. They are in the tier `ci`, and all others in `test`.
+SLOW_TARGETS: set[str] = {"CodecTests", "DiskSpaceTests", "DistlogClientTests", "PackTests", "SimulationTests"}
+
 
 def contains(area: str, folder: str) -> bool:
     """`folder` is the name of a Swift target, or of the folder of a script."""

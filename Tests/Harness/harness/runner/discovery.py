@@ -1,7 +1,8 @@
 """Finds the tests, and checks what they print.
 
-Each Swift test target is a run of `make test`. Every program of SCRIPTS is a test, too, and has to print `ok <name>`
-for each function under `@check`. Comments at the start of a line give its runs; without any, it has one in the tier `ci`:
+Each Swift test target is a run of `make test`, or of CI if areas.py lists it as slow. Every program of SCRIPTS is a test, too,
+and has to print `ok <name>` for each function under `@check`. Comments at the start of a line give its runs; without any, it
+has one in the tier `ci`:
 
     # test: --disk ext4                         a run of `make test`, with these arguments
     # ci: --rounds ${ROUNDS:-4} => all_rounds   a run of CI and of its area, which has to print these names, too
@@ -21,6 +22,7 @@ import shlex
 import sys
 
 from harness import REPOSITORY
+from harness.runner import areas
 
 # At any depth, so that a test in a wrong folder is run, or reported as being in no area.
 SCRIPTS = ("Tests/Process/**/*.py", "Benchmarks/loads/measure_*.py")
@@ -150,7 +152,8 @@ def runs_of(script, folder, tier):
 
 
 def all_runs(tiers, root=REPOSITORY):
-    targets = {path.parent for path in root.glob(SWIFT_TESTS) if "test" in tiers}
+    targets = {path.parent for path in root.glob(SWIFT_TESTS)
+               if ("ci" if path.parent.name in areas.SLOW_TARGETS else "test") in tiers}
     scripts = [script for pattern in SCRIPTS for script in sorted(root.glob(pattern))]
     return [SwiftRun(path) for path in sorted(targets)] + [
         run for script in scripts for tier in tiers for run in runs_of(script, script.parent.name, tier)]
