@@ -93,8 +93,8 @@ def a_new_field_is_refused_until_the_level_has_risen(cluster: clusters.Cluster) 
         leader.level = 11
         equal(raises(distlog.DistlogError, lambda: calls_for("UTC"), "level 12 for zones").reason, "FEATURE_LEVEL")
         equal(leader.calls, ["GetServers"])
-        with mock.patch.dict(versions.NEW_FIELDS, {"log.v1.ConsumeRequest.limit": "limits"}):
-            raises(distlog.DistlogError, lambda: list(client.consume(limit=1)), "level 12 for limits")
+        with mock.patch.dict(versions.NEW_FIELDS, {"log.v1.ConsumeRequest.log": "named logs"}):
+            raises(distlog.DistlogError, lambda: list(client.consume(log="a")), "level 12 for named logs")
         true("ConsumeStream" not in leader.calls, f"the calls are {leader.calls}")
         leader.level = 12
         equal(calls_for("UTC"), ["GetServers", "SetSchedule"])
