@@ -438,11 +438,12 @@ if let names = Context.environment["DISTLOG_BUILD_ONLY"] {
 }
 
 // CI's build is optimized, and its tests use `@testable import`. Optimizing a line takes several times as long as compiling
-// it, which does not pay for the tests' own code, nor for modules that mostly run once in a process.
+// it, which does not pay for the tests' own code, nor for modules in which the tests spend little time.
 if Context.environment["DISTLOG_CI_BUILD"] != nil {
   let cold: Set<String> = [
-    "Settings", "APIDescription", "Ports", "Administration", "Joining", "Agent", "distlogd",
-    "distlog-client", "distlog-sim", "distlog-bench",
+    "S3", "ClientProgram", "Settings", "Users", "APIDescription", "HTTPFrontend", "KafkaFrontend",
+    "Ports", "Administration", "Joining", "Agent", "distlogd", "distlog-client", "distlog-sim",
+    "distlog-bench",
   ]
   for target in package.targets {
     let isCold = cold.contains(target.name) || target.path?.hasPrefix("Tests/") == true
