@@ -1,5 +1,5 @@
 """Nothing says that the bucket is well unless a restore would work."""
-# ci:
+# more:
 # long:
 
 import contextlib

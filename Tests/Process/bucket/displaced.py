@@ -1,5 +1,5 @@
 """No advice and no command destroys what it does not name: empty servers, copies at new addresses, and an emptied bucket."""
-# ci:
+# more:
 
 import json
 import sys

@@ -1,5 +1,5 @@
 """Copied data folders, a used prefix, a lost manifest, a missing setting, and local damage that only the bucket can repair."""
-# ci:
+# more:
 
 import signal
 import sys

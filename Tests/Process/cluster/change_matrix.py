@@ -5,7 +5,7 @@
 Needs a user namespace, to mount a small disk; without, it prints NOT TRIED.
 """
 
-# ci:
+# more:
 # long:
 
 import concurrent.futures

@@ -3,6 +3,8 @@
     cluster_absences.py [name of a check...]
 """
 
+# more:
+
 import json
 import signal
 import subprocess

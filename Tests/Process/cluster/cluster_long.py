@@ -8,7 +8,7 @@ Prints `ok steady` or `ok replace`, and the measurements.
 """
 
 # long: --calm steady --minutes 0.3 --cold-gib 0.2 => steady
-# ci: --calm replace --records 20000 => replace
+# more: --calm replace --records 20000 => replace
 # long: --calm replace --records 80000 => replace
 # bench: steady --minutes 1 --cold-gib 0.5 => steady
 # bench: replace --records 200000 => replace

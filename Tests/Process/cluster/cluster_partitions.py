@@ -15,7 +15,7 @@ No acknowledged record is lost, there are no duplicates, and no linearizable rea
 Needs network namespaces; prints NOT TRIED without them.
 """
 
-# ci: => all_rounds
+# more: => all_rounds
 # bench: => all_rounds
 
 import argparse

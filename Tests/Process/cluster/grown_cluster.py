@@ -1,5 +1,7 @@
 """A cluster of `init --servers A` and `--add B,C`, whose first server loses its disk. Usage: grown_cluster.py [CHECK ...]"""
 
+# more:
+
 import pathlib
 import shutil
 import sys

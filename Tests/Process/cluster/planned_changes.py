@@ -3,6 +3,7 @@
 planned_changes.py [CHECK ...]
 """
 
+# more:
 # long:
 
 import concurrent.futures

@@ -3,6 +3,8 @@
 sick_servers.py [CHECK ...]
 """
 
+# more:
+
 import contextlib
 import errno
 import socket

@@ -3,6 +3,8 @@
 slow_leader.py [CHECK ...]
 """
 
+# more:
+
 import concurrent.futures
 import sys
 

@@ -3,6 +3,8 @@
 group_faults.py [CHECK ...]
 """
 
+# more:
+
 import random
 import sys
 

@@ -3,6 +3,8 @@
 queue_faults.py [CHECK ...]
 """
 
+# more:
+
 import concurrent.futures
 import contextlib
 import json
