@@ -15,8 +15,9 @@ QUICK_BUILD := scripts/build/quick.sh
 PYTHON := .tools/venv/bin/python
 SHIPPED := DISTLOG_BIN_DIR="$(CURDIR)/.build/release"
 # AREA, ONLY and TIER select tests.
-CI_TIERS := test,ci
 ALL_TIERS := test,ci,more
+# A run without a selection includes the upgrades, and so builds the previous release.
+WITH_PREVIOUS = $(if $(AREA)$(ONLY)$(TIER),,DISTLOG_PREVIOUS_DIR="$$(scripts/build/old.sh $(PREVIOUS))")
 RUN_TESTS = $(PYTHON) -m harness.runner $(if $(AREA),--area '$(AREA)') $(if $(ONLY),'$(ONLY)')
 
 .PHONY: help deps deps-run deps-test deps-bucket deps-pythons test-bucket build release run up down test test-release test-long test-go test-kafka test-kafka-java check check-build fix ci ci-more simulator release-check certs protos docs bench old dist install \
@@ -73,15 +74,15 @@ down: ## stop what `make up` started; the data stays
 test: deps-test certs ## run the quick tests; AREA=kafka or ONLY=<regex> runs all that match; OPTIMIZED=1: with CI's build
 	@$(RUN_TESTS) --build $(if $(OPTIMIZED),--optimized) --tier $(or $(TIER),$(if $(AREA)$(ONLY),$(ALL_TIERS),test))
 
-test-release: deps-test release certs ## check the programs that are shipped, and run each script of CI with them; also with AREA or ONLY
+test-release: deps-test release certs ## check the programs that are shipped, and run each script once with them; also with AREA or ONLY
 	scripts/build/release.sh distlog-bench scripted-worker
 	scripts/check/closures.sh .build/release/distlogd .build/release/distlog-client
 	scripts/check/literals.sh .build/release/distlogd .build/release/distlog-client
-	@$(SHIPPED) $(RUN_TESTS) --tier $(or $(TIER),$(CI_TIERS)) $(if $(ONLY),,'\.py')
+	@$(WITH_PREVIOUS) $(SHIPPED) $(RUN_TESTS) --tier $(or $(TIER),$(ALL_TIERS)) $(if $(ONLY),,'\.py')
 
 test-long: deps-test release certs ## endurance runs, further variants of scripts, and long lists of seeds; also with AREA or ONLY
 	@$(if $(filter-out groups,$(AREA)),,scripts/deps.sh test-long)
-	@$(if $(AREA)$(ONLY),,DISTLOG_PREVIOUS_DIR="$$(scripts/build/old.sh $(PREVIOUS))") $(SHIPPED) $(RUN_TESTS) --tier long
+	@$(WITH_PREVIOUS) $(SHIPPED) $(RUN_TESTS) --tier long
 	@$(if $(AREA)$(ONLY),,$(MAKE) test AREA=simulator TIER=long)
 
 test-bucket: deps-bucket ## install MinIO, and run the bucket's tests in their long form; also with ONLY
