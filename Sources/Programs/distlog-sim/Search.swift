@@ -31,10 +31,10 @@ extension DistlogSim {
   /// Runs only those of the seeds that draw a profile or feature whose events no earlier run has met. Fails if some stay unmet.
   func coverAll() throws {
     let began: ContinuousClock.Instant = .now
-    var total: Total = Total()
+    var total = Total()
     var failed: [RunReport] = []
     for seed in seed..<seed + seeds {
-      let draws: Draws = Draws(options(seed))
+      let draws = Draws(options(seed))
       guard total.coverage.mayGain(from: draws) else { continue }
       try run(seed..<seed + 1) { report in
         total.add(report, draws, seconds: seconds)

@@ -50,7 +50,7 @@ package struct Draws: Sendable, CustomStringConvertible {
     let hash: UInt64 = name.utf8.reduce(0xCBF2_9CE4_8422_2325) {
       ($0 ^ UInt64($1)) &* 0x100_0000_01B3
     }
-    var random: SeededRandom = SeededRandom(seed: seed ^ hash)
+    var random = SeededRandom(seed: seed ^ hash)
     return random.below(bound)
   }
 

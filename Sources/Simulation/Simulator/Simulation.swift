@@ -88,7 +88,7 @@ package struct Simulation {
     let workloadRandom = root.fork()
     random = root.fork()
     named = NamedClients(random: root.fork())
-    let draws: Draws = Draws(options)
+    let draws = Draws(options)
     let profile: Profile = draws.profile
     self.options = options
     self.draws = draws

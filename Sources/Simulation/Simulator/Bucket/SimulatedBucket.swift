@@ -32,7 +32,7 @@ final class SimulatedBucket {
   var damagedAtJobs: [Int: (before: [String], last: [String])] = [:]
 
   init(_ draws: Draws, nodes: Int) {
-    var random: SeededRandom = SeededRandom(seed: draws.seed ^ 0x6275_636B_6574)
+    var random = SeededRandom(seed: draws.seed ^ 0x6275_636B_6574)
     let store: SimulatedStore = SimulatedStore(random: random.fork())
     (self.store, checker) = (store, BucketChecker(store))
     clients = (0..<nodes).map { StoreClient(store, node: $0) }

@@ -236,7 +236,7 @@ extension Simulation {
       return "writes do not resume"
     }
     // The uploader's word is not enough: a restore point must have all committed records.
-    let saved: Int = Int(checker.committed.last(where: \.isRestorePoint)?.lastIndex ?? 0)
+    let saved = Int(checker.committed.last(where: \.isRestorePoint)?.lastIndex ?? 0)
     let isIdle: Bool =
       leader.flatMap { nodes[$0].uploader?.status(at: instant) }?.phase == .current
       && !oracle.committed.dropFirst(saved).contains { FrameKind(rawValue: $0.kind).hasRecords }

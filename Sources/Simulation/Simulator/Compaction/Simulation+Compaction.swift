@@ -10,7 +10,7 @@ import SimulatedDisk
 extension Simulation {
   mutating func startKeyedLogs() {
     guard verdict.profile.hasKeyedLogs else { return }
-    var clients: KeyedClients = KeyedClients(draws)
+    var clients = KeyedClients(draws)
     clients.model.checksHolds = !hasFiniteDisks
     keyed = clients
     queue.add(.keyedLogs, at: Plan.second / 2)

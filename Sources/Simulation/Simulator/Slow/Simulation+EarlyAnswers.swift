@@ -100,7 +100,7 @@ extension Simulation {
     else { return }
     let bytes: Int = unstored.reduce(0) { $0 + $1.frameBytes }
     // The reserve for entries is at most a quarter of `storage.full`, and the window half of that.
-    let window: Int = Int(min(replica.window, UInt64(Self.fullBytes / 8)))
+    let window = Int(min(replica.window, UInt64(Self.fullBytes / 8)))
     if bytes > window {
       oracle.fail(
         "n\(node + 1) has \(bytes) uncommitted or unwritten bytes, with a window of \(window)")

@@ -24,7 +24,7 @@ final class PrefixWorld {
 
   init(_ options: Simulation.Options) {
     self.options = options
-    let draws: Draws = Draws(options)
+    let draws = Draws(options)
     bucket = SimulatedBucket(draws, nodes: 0)
     random = SeededRandom(seed: options.seed)
     verdict = Simulation.Verdict(draws: draws, nodes: 1)
