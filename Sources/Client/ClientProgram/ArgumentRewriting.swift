@@ -38,6 +38,7 @@ package enum ArgumentRewriting {
   private static let paths: Set = [
     "--ca", "--tls-ca", "--cert", "--tls-cert", "--tls-key", "--token-file", "--file",
     "--signing-key", "--password-file", "--new-password-file", "--post-token-file", "--post-ca",
+    "--keys-from",
   ]
 
   /// Separates values from short options (`-n1`, `-ojson`), and gives values their plain spelling.

@@ -23,7 +23,7 @@ package enum ExitCode: Int32, CaseIterable, Sendable {
     case .success: "success; also if the reader of the output closed the pipe (consume | head)"
     case .failure: "any failure not listed below"
     case .unhealthy:
-      "a check found a problem, `acl check` says denied, or a server has not confirmed an erasure or a change of access"
+      "a check found a problem, `acl check` says denied, an erasure is incomplete, or a server has not confirmed one or a change of access"
     case .offsetOutOfRange:
       "the offset is out of range, or its record was deleted; `get`: the key has no value"
     case .precondition: "a precondition failed, such as --expect-offset"

@@ -131,6 +131,8 @@ extension ExitCode {
     switch code {
     case "OUT_OF_RANGE": .offsetOutOfRange
     case "NOT_FOUND" where reason == .keyNotFound: .offsetOutOfRange
+    case "FAILED_PRECONDITION" where reason == .erasureIncomplete || reason == .unconfirmed:
+      .unhealthy
     case "FAILED_PRECONDITION": .precondition
     case "PERMISSION_DENIED", "UNAUTHENTICATED": .permissionDenied
     // Not a temporary failure: a server belongs to another cluster, and a retry could write to that one.

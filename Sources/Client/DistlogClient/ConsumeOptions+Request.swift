@@ -69,6 +69,7 @@ extension ConsumeOptions {
     switch start {
     // The first message tells the position. The search for it may outlast a single call.
     case .latest where hasFilter && !isBackward, .tail where hasFilter && !isBackward: false
+    case .cursor where ownsCursor: false
     // The first message of a read of several logs tells the position.
     case .latest, .next, .tail, .time, .cursor: !readsSeveral
     case .earliest, .offset: false

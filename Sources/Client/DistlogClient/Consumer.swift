@@ -99,6 +99,8 @@ extension DistlogClient {
         } else {
           (options.start, options.hadOnePartition) = (.offset(cursor.nextOffset), true)
           if options.logID == 0 { options.logID = cursor.logID }
+          // An offset would not show that an erasure has removed a change ahead of the cursor.
+          if cursor.lost > 0 { (options.start, options.ownsCursor) = (.cursor(name), true) }
         }
         let keeper: CursorKeeper = CursorKeeper(
           self, name, in: options.log, at: cursor, every: interval, owesCommit: owesCommit)

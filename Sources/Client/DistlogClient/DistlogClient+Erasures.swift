@@ -1,7 +1,7 @@
-internal import LogAPI
+package import LogAPI
 internal import Protobuf
 
-/// An erasure whose bytes may still be on a server or in the bucket. Times are in nanoseconds since 1970.
+/// An erasure that is open or has lately finished. Times are in nanoseconds since 1970.
 public struct Erasure: Sendable, Equatable {
   /// A server or the bucket that may still have erased bytes.
   public struct Holder: Sendable, Equatable {
@@ -29,11 +29,17 @@ public struct Erasure: Sendable, Equatable {
   public var isSweeping: Bool
   /// Where its bytes may still be. Empty in an `ErasureResult`.
   public var pending: [Holder]
+  /// When the sweep has finished; nil while the erasure is open.
+  public var finished: UInt64?
+  /// Where the bytes stay after the sweep, and what removes them; nil if nowhere.
+  public var remains: String?
 
   init(_ info: ErasureInfo) {
     (id, log, subject, records) = (info.id, info.log, info.subject, info.records)
     (erased, sweep, deadline) = (info.erasedUnixNano, info.sweepUnixNano, info.deadlineUnixNano)
     isSweeping = info.isSweeping
+    finished = info.finishedUnixNano == 0 ? nil : info.finishedUnixNano
+    remains = info.remains.isEmpty ? nil : info.remains
     pending = info.pending.map {
       Holder(server: $0.server.isEmpty ? nil : $0.server, detail: $0.detail)
     }
@@ -48,23 +54,48 @@ public struct ErasureResult: Sendable, Equatable {
   public var records: UInt64
   /// The same by the name of their log or partition.
   public var logs: [String: UInt64]
-  /// The queues, and the log "default", that match the pattern and have records. They were not searched.
+  /// For each key or tag of the call, in their order: how many records have it. Empty if the leader runs 2.0.
+  public var matches: [UInt64]
+  /// After a dry run: the first logs in which such records would remain.
   public var skipped: [String]
-  /// The servers that may still serve the records. They stop when they catch up.
+  /// The servers that may still serve the records. `erase` throws unless there are none.
   public var unconfirmed: [String]
+
+  package init(_ response: EraseResponse) {
+    erasure = response.erasure.map { Erasure($0) }
+    records = response.records
+    logs = Dictionary(response.logs.map { ($0.name, $0.records) }, uniquingKeysWith: +)
+    matches = response.matches
+    skipped = response.skipped
+    unconfirmed = response.unconfirmed
+  }
+}
+
+extension DistlogError {
+  /// The error of an erasure that has left records, or that a server has not confirmed; nil if it is complete.
+  package init?(unlessComplete response: EraseResponse) {
+    guard let failure = response.failure else { return nil }
+    let reason: ErrorReason = response.skipped.isEmpty ? .unconfirmed : .erasureIncomplete
+    self.init(
+      .server, reason: reason, failure.message, metadata: Dictionary(failure.metadata) { $1 },
+      hint: reason.row.hint)
+  }
 }
 
 extension DistlogClient {
   /// A log without an index is read completely.
   private static let longestErasure: Duration = .seconds(86_400)
 
-  /// Removes the records that have one of these keys or tags, or one of these offsets, for good. Their bytes leave all
-  /// servers and the bucket by the erasure's deadline. Check the result's `unconfirmed`.
+  /// Removes the records that have one of these keys, tags or offsets for good, and their dead letters. Their bytes leave all
+  /// servers and the bucket by the erasure's deadline.
+  ///
+  /// It erases what it may, and then throws ERASURE_INCOMPLETE if such records remain, or UNCONFIRMED if a server may still
+  /// serve them. The error's `metadata["erasure"]` is the id for `awaitErasure`.
   ///
   /// - Parameters:
-  ///   - log: a named log, a topic, a partition, or a prefix with `*`.
-  ///   - keys: together with `tags`, at most 256.
-  ///   - tags: values of the header `distlog-tag`.
+  ///   - log: a log, a queue, a topic, a partition, or a prefix with `*`.
+  ///   - keys: at most 10,000.
+  ///   - tags: instead of keys, values of the header `distlog-tag`.
   ///   - offsets: instead of keys and tags.
   ///   - now: whether the sweep of the bytes begins at once, not after 7 days.
   ///   - dryRun: whether only to count the records.
@@ -99,13 +130,24 @@ extension DistlogClient {
 
   /// Returns the erasures that are not finished, oldest first: this client's own, those of logs that it may truncate, and
   /// with the right `cluster.read` all.
-  public func erasures() async throws(DistlogError) -> [Erasure] {
+  ///
+  /// - Parameter finished: whether to add the last 1,000 finished ones.
+  public func erasures(finished: Bool = false) async throws(DistlogError) -> [Erasure] {
+    try await listErasures(finished: finished).all
+  }
+
+  /// - Returns: as `remains`, that of any erasure, also of a finished one that is not listed.
+  package func listErasures(finished: Bool) async throws(DistlogError)
+    -> (all: [Erasure], remains: String)
+  {
     var request: ListErasuresRequest = ListErasuresRequest()
-    var all: [Erasure] = []
+    request.finished = finished
+    var (all, remains): ([Erasure], String) = ([], "")
     while true {
       let page: ListErasuresResponse = try await erasurePage(request)
       all += page.erasures.map { Erasure($0) }
-      guard page.more, let last = page.erasures.last else { return all }
+      if remains.isEmpty { remains = page.remains }
+      guard page.more, let last = page.erasures.last else { return (all, remains) }
       request.after = last.id
     }
   }
@@ -116,26 +158,37 @@ extension DistlogClient {
   /// - Parameters:
   ///   - id: of the erasure.
   ///   - onProgress: gets the erasure's last known state, again and again until it is finished.
+  /// - Returns: as `Erasure.remains`, which is also a warning.
+  @discardableResult
   public func awaitErasure(_ id: UInt64, onProgress: @Sendable (Erasure) -> Void = { _ in })
-    async throws(DistlogError)
+    async throws(DistlogError) -> String?
+  {
+    let remains: String? = try await awaitSweep(of: id, onProgress: onProgress)
+    if let remains { warnings.once("erased bytes remain: \(remains)") }
+    return remains
+  }
+
+  package func awaitSweep(of id: UInt64, onProgress: @Sendable (Erasure) -> Void)
+    async throws(DistlogError) -> String?
   {
     guard id > 0 else { throw .badOptions("no erasure has the id 0") }
     var request: ListErasuresRequest = ListErasuresRequest()
     request.id = id
     var pause: Duration = .milliseconds(200)
-    var open: ErasureInfo? = try await erasurePage(request).erasures.first
-    while let info = open {
+    var page: ListErasuresResponse = try await erasurePage(request)
+    while let info = page.erasures.first {
       onProgress(Erasure(info))
       guard (try? await Task.sleep(for: pause)) != nil else { throw .cancelled }
       pause = min(pause * 5 / 4, .seconds(10))
       do {
-        open = try await erasurePage(request).erasures.first
+        page = try await erasurePage(request)
       } catch {
         guard error.isTransient || error.isTokenExpired, error.reason != .clusterMismatch else {
           throw error
         }
       }
     }
+    return page.remains.isEmpty ? nil : page.remains
   }
 
   private func erasurePage(_ request: ListErasuresRequest) async throws(DistlogError)
@@ -145,12 +198,19 @@ extension DistlogClient {
   }
 
   private func erase(_ request: EraseRequest) async throws(DistlogError) -> ErasureResult {
-    let response: EraseResponse = try await callLeader(
+    let response: EraseResponse = try await attemptErasure(request)
+    if let error = DistlogError(unlessComplete: response) { throw error }
+    return ErasureResult(response)
+  }
+
+  /// Also returns if the erasure is incomplete.
+  package func attemptErasure(_ given: EraseRequest) async throws(DistlogError) -> EraseResponse {
+    // A leader of 2.0 would erase the union.
+    if let ambiguity = given.ambiguity { throw .badOptions(ambiguity) }
+    var request: EraseRequest = given
+    request.allowsIncomplete = true
+    return try await callLeader(
       path: LogMethod.erase.path, request.serialized(), isRepeatable: true,
       longPoll: Self.longestErasure)
-    return ErasureResult(
-      erasure: response.erasure.map { Erasure($0) }, records: response.records,
-      logs: Dictionary(response.logs.map { ($0.name, $0.records) }, uniquingKeysWith: +),
-      skipped: response.skipped, unconfirmed: response.unconfirmed)
   }
 }

@@ -9,8 +9,9 @@ internal import Protobuf
 /// own unless it is about to refuse. Single calls and reads are checked, but not the batches of a `ProduceStream`.
 struct NewField: Sendable {
   /// Only what users ask for belongs here. A field that the library sets by itself must be harmless to ignore.
-  /// A row looks like `NewField("indexes", in: ["CreateLog", "UpdateLog"], at: [2, 25])`.
-  static let all: [NewField] = []
+  static let all: [NewField] = [
+    NewField("a list of finished erasures", in: ["ListErasures"], at: [3])
+  ]
   static let level: UInt32 = 12
 
   let title: String

@@ -6,7 +6,7 @@ package enum AlarmKind: CaseIterable, Sendable {
   case bucketBehind, bucketNotOwned, bucketDamaged, groupBlocked, groupFailing
   case queueFull, queueUnreadable, idWindowShrunk, zoneMissing
   case certificateExpires, crlExpires, crlOutdated, rulesDiffer
-  case retentionDiffers, reloadFailed, erasureOverdue
+  case retentionDiffers, reloadFailed, erasureOverdue, indexBehind
 
   /// How `cluster health` counts an alarm.
   package enum Severity: Sendable {
@@ -53,11 +53,14 @@ package enum AlarmKind: CaseIterable, Sendable {
       "The cluster has too many keys, so the named log keeps all records. Or dead letters of the named group hold compaction back.",
       "Raise `limits.deletionVectorBytes` on all servers, and restart them one by one. Delete abandoned cursors and groups, which keep tombstones. Redrive or discard the letters.")
     case .deletionVectorsLarge: Row("DELETION_VECTORS_LARGE", .warning,
-      "Aborts and compaction have used over half of `limits.deletionVectorBytes`.",
+      "Aborts, erasures and compaction have used over half of `limits.deletionVectorBytes`.",
       "Raise it on all servers, and restart them one by one. Or give logs with many removed records a retention; `log show` counts those.")
     case .deletionVectorsFull: Row("DELETION_VECTORS_FULL", .application,
-      "`limits.deletionVectorBytes` is nearly used up. At 7/8, transactional records are refused. Other writes go on.",
+      "`limits.deletionVectorBytes` is nearly used up. At 7/8, transactional records are refused, and at the limit erasures. Other writes go on.",
       "Do as for `DELETION_VECTORS_LARGE`. Look for a producer that aborts again and again.")
+    case .indexBehind: Row("INDEX_BEHIND", .warning,
+      "The index of the named log lacks disk space, has failed, or is far behind. Histories are slow, and guarded writes can time out.",
+      "Do what the alarm says. An index that is being built catches up by itself.")
 
     // MARK: Disks and damage
     case .slowServer: Row("SLOW_SERVER", .warning,

@@ -114,6 +114,11 @@ extension ErrorReason {
     case .erasureTooLarge: Row("ERASURE_TOO_LARGE", .failedPrecondition, isRefusal: true,
       "The marks of the erased records would not fit `limits.deletionVectorBytes`.",
       hint: "raise that setting on all servers, or truncate logs with many removed records")
+    case .erasureIncomplete: Row("ERASURE_INCOMPLETE", .failedPrecondition,
+      "The `erasure` has erased some `records`, but others may remain in the `logs`.", "Do what the message says, and [erase](erasure.md) again.")
+    case .unconfirmed: Row("UNCONFIRMED", .failedPrecondition,
+      "An erasure, or a change of users or rules, is stored, but may not be in force on the `servers`.",
+      hint: "a server applies it when it catches up; stop one that is cut off and still has clients")
     case .guardStale: Row("GUARD_STALE", .failedPrecondition, isRefusal: true, http: 412,
       "The guard cannot be checked. The `cause` is restored, recreated, removed or erased.",
       hint: "read the history from its start, and use its guard")
@@ -273,8 +278,8 @@ extension ErrorReason {
       "Nothing was done: the answer was not yes, or things have changed since the question.", "In a script, pass `--yes`.")
     case .execFailed: Row("EXEC_FAILED", nil, "The command of `--exec` cannot be run.")
     case .deadLetters: Row("DEAD_LETTERS", nil, "The member has finished, and has made dead letters.", "[Redrive them](groups.md).")
-    case .unconfirmed: Row("UNCONFIRMED", nil,
-      "A change of users or rules is stored, but may not be in force on the named servers.", "Check those servers.")
+    case .undoesErasure: Row("UNDOES_ERASURE", nil,
+      "The restore point has records that were [erased](erasure.md#restores) later.", "Restore a later point, or erase them again.")
     case .recordsLost: Row("RECORDS_LOST", nil,
       "Records were deleted before the cursor passed them.", "[Keep more](operations.md#limit-what-is-kept).")
     case .unhealthy: Row("UNHEALTHY", nil, "The cluster has a problem.", "[Find it](operations.md#find-out-what-is-wrong).")

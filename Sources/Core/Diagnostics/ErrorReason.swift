@@ -8,7 +8,7 @@ package enum ErrorReason: CaseIterable, Sendable {
 
   case invalidArgument, malformedMessage, checksumMismatch, recordTooLarge, messageTooLarge
   case tooManyLogs, tooManyCursors, tooManyGroups, tooManyMembers, subjectLimit, tooManyKeys
-  case featureLevel, erasureTooLarge
+  case featureLevel, erasureTooLarge, erasureIncomplete, unconfirmed
 
   case offsetOutOfRange, offsetTruncated, logNotFound, logExists, keyNotFound, latestUnknown
   case logReadOnly, logClosed, logPartitions, positionMismatch, offsetMismatch, sequenceGap
@@ -33,9 +33,10 @@ package enum ErrorReason: CaseIterable, Sendable {
   case closed, cancelled, unimplemented, malformedAnswer
 
   case usage, badName, badInput, noCA, noKey, badSetting, badKeyFile, noContext, badContext, noHome
-  case notConfirmed, execFailed, deadLetters, unconfirmed, recordsLost, unhealthy, writesStopped
+  case notConfirmed, execFailed, deadLetters, recordsLost, unhealthy, writesStopped
   case diverged, incomplete, nothingInCommon, advertised, differentClusters, badCertificate
   case certificateExpired, certificateNotYetValid, bucketDisputed, backupDamaged, noRestorePoint
+  case undoesErasure
   case verificationFailed, tooFewServers, notLocal, notHealthy, localIO, interrupted, failed
 
   /// What is declared about a reason.

@@ -8,6 +8,7 @@
 /// 6. Rewrite a file that is half deleted, or a quarter for a pack with a compacted log.
 /// 7. Once there is space, replace a checkpoint written on a full disk.
 /// 8. Compress the oldest segment when it is due.
+/// 9. On a nearly full disk, compress with the help of the reserve.
 package struct CleaningPlanner {
   /// Copying so much does not delay appends noticeably.
   private static let shortCopyBytes: UInt64 = 2 << 20
@@ -35,6 +36,7 @@ package struct CleaningPlanner {
     if let plan = dropDeadRecords() { return plan }
     if let plan = replaceStandIn() { return plan }
     if let plan = compressSegment() { return plan }
+    if let plan = compressInReserve() { return plan }
     return .wait(obstacle)
   }
 
@@ -158,6 +160,28 @@ package struct CleaningPlanner {
       ? isCold && oldest.bytes >= max(terms.segmentBytes / 64, layout.checkpoints.current / 4)
       : isCold || terms.pressure > .none
     return isDue ? moveFloor(.compression) : nil
+  }
+
+  /// 9. If the disk is too full for a copy that may free nothing, a trial measures the copy first. A cold segment that would not
+  /// shrink is linked, so that the next one has its turn.
+  private func compressInReserve() -> DiskPlan? {
+    guard terms.pressure >= .high, terms.mayCompress, terms.ahead == nil,
+      let isCold = layout.isOldestCold
+    else { return nil }
+    func isUntried(_ file: LogFile) -> Bool {
+      !layout.incompressible.contains(file.indexes) && !layout.futile.contains(file.indexes)
+    }
+    if let pack = packs.first(where: {
+      $0.kind != .sortedPack && $0.bytes > 0 && mayCopy($0) && isUntried($0)
+    }) {
+      return .step(.copy(pack, .compressed), .compression)
+    }
+    guard let oldest = movableSegment, mayCopy(oldest), !layout.mayLackRecords,
+      layout.coverage.lastPacked < oldest.first, oldest.last < layout.keptForFollowers,
+      oldest.last > terms.lastEvictable
+    else { return nil }
+    if isUntried(oldest) { return .step(.copy(oldest, .compressed), .compression) }
+    return isCold && terms.mayLink && layout.hasHardLinks ? .step(.link(oldest), .compression) : nil
   }
 
   /// Why no rule has a step.

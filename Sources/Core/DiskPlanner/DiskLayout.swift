@@ -34,6 +34,8 @@ package struct DiskLayout: Sendable {
   package var isSweeping: Bool = false
   /// Entries for which compressing or merging has given a larger pack.
   package var futile: Set<ClosedRange<UInt64>> = []
+  /// Entries for which a copy of the size `compressed` has freed too little, or has lacked space, since the disk became full.
+  package var incompressible: Set<ClosedRange<UInt64>> = []
   /// Whether this run has failed to remove or close a segment. The packs may make the space for it.
   private(set) var isFloorStuck: Bool = false
   private(set) var hasHardLinks: Bool = true

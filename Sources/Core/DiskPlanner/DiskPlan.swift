@@ -60,6 +60,8 @@ package enum DiskStep: Equatable, Sendable {
     case smaller
     /// No larger than the file. Only writing it tells how well it compresses.
     case noLarger
+    /// Smaller than the file, if a trial without output shows that compression makes it so. It may use the reserve.
+    case compressed
     /// For a segment that has to go, and cannot be linked.
     case unlimited
   }

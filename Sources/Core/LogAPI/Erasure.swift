@@ -2,6 +2,9 @@ package import Protobuf
 
 /// Removes the records that have one of these keys, tags or offsets.
 package struct EraseRequest: ProtobufMessage, Equatable {
+  /// The most keys or tags in one request.
+  package static let maxTerms: Int = 10_000
+
   /// A name, or a prefix with `*`.
   package var log: String = ""
   package var keys: [[UInt8]] = []
@@ -11,6 +14,8 @@ package struct EraseRequest: ProtobufMessage, Equatable {
   package var deleted: Bool = false
   package var now: Bool = false
   package var dryRun: Bool = false
+  /// Whether the caller looks at `EraseResponse.failure` itself.
+  package var allowsIncomplete: Bool = false
 
   package init() {}
 
@@ -23,6 +28,7 @@ package struct EraseRequest: ProtobufMessage, Equatable {
     FieldDescription(5, "deleted", .bool),
     FieldDescription(6, "now", .bool),
     FieldDescription(7, "dry_run", .bool),
+    FieldDescription(8, "allow_incomplete", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -38,6 +44,7 @@ package struct EraseRequest: ProtobufMessage, Equatable {
       case .varint(5): deleted = try reader.bool()
       case .varint(6): now = try reader.bool()
       case .varint(7): dryRun = try reader.bool()
+      case .varint(8): allowsIncomplete = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -51,6 +58,14 @@ package struct EraseRequest: ProtobufMessage, Equatable {
     writer.bool(5, deleted)
     writer.bool(6, now)
     writer.bool(7, dryRun)
+    writer.bool(8, allowsIncomplete)
+  }
+
+  /// Why the request must not run; nil if it may. People read a key beside a tag as "both", and servers of 2.0 as "either".
+  package var ambiguity: String? {
+    keys.isEmpty || tags.isEmpty
+      ? nil
+      : "keys and tags cannot be combined. To erase the records that have either, make two erasures"
   }
 }
 
@@ -59,10 +74,14 @@ package struct EraseResponse: APIMessage {
   package var erasure: ErasureInfo?
   package var records: UInt64 = 0
   package var logs: [ErasedLog] = []
-  /// The queues, and the default log, that match the pattern and have records.
+  /// The first logs in which such records remain, or that could not be searched.
   package var skipped: [String] = []
   /// The servers that may still serve the records.
   package var unconfirmed: [String] = []
+  /// Why logs are skipped, and what to do.
+  package var advice: [String] = []
+  /// For each key or tag of the request, the number of records that have it.
+  package var matches: [UInt64] = []
 
   package init() {}
 
@@ -72,7 +91,30 @@ package struct EraseResponse: APIMessage {
     .messages(3, "logs", \.logs),
     .strings(4, "skipped", \.skipped),
     .strings(5, "unconfirmed", \.unconfirmed),
+    .strings(6, "advice", \.advice),
+    .packed(7, "matches", \.matches),
   ]
+
+  /// Set if somebody may still get records that the request was to erase. Nil after a dry run.
+  package var failure: ErrorReport? {
+    guard let erasure, !skipped.isEmpty || !unconfirmed.isEmpty else { return nil }
+    var causes: [String] = advice
+    // A leader of 2.0 gives no advice.
+    if advice.isEmpty, !skipped.isEmpty {
+      causes.append("has not searched \(skipped.joined(separator: ", "))")
+    }
+    if !unconfirmed.isEmpty {
+      causes.append("may not be in force on \(unconfirmed.joined(separator: ", "))")
+    }
+    return ErrorReport(
+      reason: skipped.isEmpty ? .unconfirmed : .erasureIncomplete,
+      "erasure \(erasure.id) has erased \(records) \(records == 1 ? "record" : "records"), but "
+        + causes.joined(separator: "; and "),
+      metadata: [
+        ("erasure", "\(erasure.id)"), ("records", "\(records)"),
+        ("logs", skipped.joined(separator: ",")), ("servers", unconfirmed.joined(separator: ",")),
+      ].filter { !$0.1.isEmpty })
+  }
 }
 
 package struct ErasedLog: APIMessage {
@@ -88,7 +130,7 @@ package struct ErasedLog: APIMessage {
   ]
 }
 
-/// An erasure whose bytes may still be somewhere.
+/// An erasure that is open or has lately finished.
 package struct ErasureInfo: APIMessage {
   package var id: UInt64 = 0
   package var log: String = ""
@@ -99,6 +141,9 @@ package struct ErasureInfo: APIMessage {
   package var deadlineUnixNano: UInt64 = 0
   package var isSweeping: Bool = false
   package var pending: [ErasureHolder] = []
+  package var finishedUnixNano: UInt64 = 0
+  /// Where the bytes stay after the sweep, and what removes them.
+  package var remains: String = ""
 
   package init() {}
 
@@ -112,6 +157,8 @@ package struct ErasureInfo: APIMessage {
     .fixed64(7, "deadline_unix_nano", \.deadlineUnixNano),
     .bool(8, "is_sweeping", \.isSweeping),
     .messages(9, "pending", \.pending),
+    .fixed64(10, "finished_unix_nano", \.finishedUnixNano),
+    .string(11, "remains", \.remains),
   ]
 }
 
@@ -134,21 +181,25 @@ package struct ListErasuresRequest: APIMessage {
   /// 0 for all.
   package var id: UInt64 = 0
   package var after: UInt64 = 0
+  package var finished: Bool = false
 
   package init() {}
 
   package static let table: [TableField<Self>] = [
-    .uint64(1, "id", \.id), .uint64(2, "after", \.after),
+    .uint64(1, "id", \.id), .uint64(2, "after", \.after), .bool(3, "finished", \.finished),
   ]
 }
 
 package struct ListErasuresResponse: APIMessage {
   package var erasures: [ErasureInfo] = []
   package var more: Bool = false
+  /// As in `ErasureInfo`, also for a finished erasure that is not listed.
+  package var remains: String = ""
 
   package init() {}
 
   package static let table: [TableField<Self>] = [
     .messages(1, "erasures", \.erasures), .bool(2, "more", \.more),
+    .string(3, "remains", \.remains),
   ]
 }

@@ -11,6 +11,9 @@ package struct Guard: ProtobufMessage, Equatable {
   package var history: UInt64?
   /// One more than the number of the log's erasures when the read began; 0 if any will do.
   package var erasures: UInt64 = 0
+  /// One more than the number of records that a read from the log's start has returned before `countedEnd`; otherwise 0.
+  package var records: UInt64 = 0
+  package var countedEnd: UInt64 = 0
 
   package init() {}
 
@@ -22,6 +25,8 @@ package struct Guard: ProtobufMessage, Equatable {
     FieldDescription(4, "log_id", .uint64),
     FieldDescription(5, "history", .uint64),
     FieldDescription(6, "erasures", .uint64),
+    FieldDescription(7, "records", .uint64),
+    FieldDescription(8, "counted_end", .uint64),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -33,6 +38,8 @@ package struct Guard: ProtobufMessage, Equatable {
       case .varint(4): logID = try reader.varint()
       case .varint(5): history = try reader.varint()
       case .varint(6): erasures = try reader.varint()
+      case .varint(7): records = try reader.varint()
+      case .varint(8): countedEnd = try reader.varint()
       default: try reader.skip(tag)
       }
     }
@@ -45,5 +52,7 @@ package struct Guard: ProtobufMessage, Equatable {
     writer.varint(4, logID)
     if let history { writer.varint(5, history, always: true) }
     writer.varint(6, erasures)
+    writer.varint(7, records)
+    writer.varint(8, countedEnd)
   }
 }

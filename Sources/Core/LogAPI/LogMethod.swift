@@ -40,7 +40,7 @@ package enum LogMethod: Int, CaseIterable, Sendable {
     case .describeLog: Row("Logs/DescribeLog", DescribeLogRequest.self, LogInfo.self, ["describe"], .log, .reads)
     case .listLogs: Row("Logs/ListLogs", ListLogsRequest.self, ListLogsResponse.self, ["describe"], .several, .reads)
     case .findOffset: Row("Logs/FindOffset", FindOffsetRequest.self, FindOffsetResponse.self, ["consume"], .log, .reads)
-    case .erase: Row("Logs/Erase", EraseRequest.self, EraseResponse.self, ["truncate"], .logOrPrefix, .administers, [.anyServer, .lengthy], maxBytes: 512 << 10)
+    case .erase: Row("Logs/Erase", EraseRequest.self, EraseResponse.self, ["truncate"], .logOrPrefix, .administers, [.anyServer, .lengthy], maxBytes: 1 << 20)
     case .listErasures: Row("Logs/ListErasures", ListErasuresRequest.self, ListErasuresResponse.self, ["truncate", "cluster.read"], .several, .asksLeader, .anyServer)
 
     case .commitCursor: Row("Cursors/CommitCursor", CommitCursorRequest.self, CursorInfo.self, ["cursor"], .log, .administers, .anyServer)

@@ -241,8 +241,16 @@ package enum Mutant: String, CaseIterable, Codable, Sendable {
   case verdictIgnoresRecentTerms
   /// Breaks rule 63: a verdict holds although the leader does not know the terms of the records since.
   case verdictIgnoresUnknownTerms
-  /// Breaks rule 63: a guard holds although records after its offset were removed.
+  /// Breaks rule 63: a guard holds although records after its offset were deleted.
   case guardOutlivesRemoval
+  /// Breaks rule 63: a guard holds although this leader has erased records of its terms.
+  case guardOutlivesErasure
+  /// Breaks rule 63: an erasure that this leader does not remember counts as one of other terms.
+  case guardOutlivesUnknownErasure
+  /// Breaks rule 63: a guard holds although its history has lost records.
+  case guardIgnoresCount
+  /// Breaks rule 63: after any erasure in its log, a guard is stale.
+  case guardEndsWithAnyErasure
   /// Breaks rule 63: a guard holds in a later log of the same name.
   case guardOutlivesLog
   /// Breaks rule 63: a write is a duplicate if its ids exist with other values.
@@ -319,6 +327,8 @@ package enum Mutant: String, CaseIterable, Codable, Sendable {
   case sweepIgnoresSilentServer
   /// Breaks rule 64: the bucket counts as clean while earlier restore points remain.
   case sweepIgnoresRestorePoints
+  /// Breaks rule 64: a server confirms an erasure that its restart would not apply.
+  case confirmsBeforeSave
   /// Breaks the bucket's invariant 3: a manifest lists objects that the leader has not read back.
   case uploadsWithoutReadBack
   /// Breaks the bucket's invariant 3: a server evicts packs without reading the tables of their objects itself.

@@ -28,7 +28,8 @@ package struct TermSet: Sendable, Equatable {
     return found.map { terms[$0] }
   }
 
-  private func place(of kind: RecordTerm.Kind, _ bytes: UnsafeRawBufferPointer) -> Int? {
+  /// Where a term is in `terms`; nil if the set lacks it.
+  package func place(of kind: RecordTerm.Kind, _ bytes: UnsafeRawBufferPointer) -> Int? {
     var (low, high): (Int, Int) = (0, terms.count)
     while low < high {
       let middle: Int = (low + high) / 2

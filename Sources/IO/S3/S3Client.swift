@@ -20,6 +20,8 @@ final class S3Client: Sendable {
   let keys: any KeySupply
   /// Seconds by which the store's clock is ahead, once it has refused a request for that.
   let clockError: Atomic<Int> = Atomic(0)
+  /// As in `ObjectStore`. Asking the store would need another right.
+  let keepsVersions: Atomic<Bool> = Atomic(false)
   private let address: S3Address
   private let scope: S3Request.Scope
   private let route: Route
@@ -78,6 +80,10 @@ final class S3Client: Sendable {
       signed.sent(to: address.origin, by: route))
     response.hasLateError =
       response.status == 200 && !request.readsObject && response.xml.rootName == "Error"
+    // Cloudflare R2 has no versions, but names one after each upload.
+    if response.hasVersion, request.method != "PUT" {
+      keepsVersions.store(true, ordering: .relaxed)
+    }
     return response
   }
 

@@ -11,6 +11,8 @@ struct S3Response {
   var range: String?
   /// The header ETag.
   var tag: String?
+  /// Whether the headers name a version of the object, or a delete marker.
+  var hasVersion: Bool = false
   /// The bucket's region.
   var region: String?
   /// The sender's time, in seconds since 1970.

@@ -20,6 +20,8 @@ package final class S3Store: ObjectStore, Sendable {
   /// Where the key comes from. Completes "the key ...".
   package var keyOrigin: String { client.keys.origin }
 
+  package var keepsVersions: Bool { client.keepsVersions.load(ordering: .relaxed) }
+
   /// Finds the source of the key. Makes no request.
   package convenience init(_ options: S3Options) throws(S3SettingError) {
     try self.init(options, runtime: .system())

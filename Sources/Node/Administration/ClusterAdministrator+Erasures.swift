@@ -11,6 +11,8 @@ extension ClusterAdministrator {
   private static let longestConfirmation: Duration = .seconds(5)
   private static let pause: Duration = .milliseconds(50)
 
+  package var bucketKeepsVersions: Bool { runner.bucket?.store.keepsVersions == true }
+
   package func servers(behind index: UInt64) async -> [String] {
     await ask { await confirms($0, index) }.filter { !$0.answer }.map(\.member.name).sorted()
   }

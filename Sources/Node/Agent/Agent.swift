@@ -363,13 +363,16 @@ package final class Agent: Sendable {
     let surroundings = Task { [gate, endpoint, slot, logger] in
       async let seeds: Void = split.run(endpoint)
       async let erasures: Void? = (try? slot.current.get())?.core.keepErasures(alarms, logger)
+      async let indexes: Void? = (try? slot.current.get())?.core.watchIndexes {
+        alarms.replace(.indexes, with: $0)
+      }
       var check = SurroundingsCheck(runner, alarms) {
         gate.rulesHash
       } queues: {
         await (try? slot.current.get())?.core.queues.summariesForAlarms() ?? []
       }
       await check.run()
-      _ = await (seeds, erasures)
+      _ = await (seeds, erasures, indexes)
     }
     running.withLock {
       $0.reloader = reloader

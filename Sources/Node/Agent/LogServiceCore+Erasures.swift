@@ -9,12 +9,12 @@ extension LogServiceCore {
     await keepErasures {
       alarms.replace(.erasures, with: $0)
     } onFinish: {
-      logger.notice(
-        "an erasure is finished",
-        metadata: [
-          "id": "\($0.id)", "log": "\($0.log)", "subject": "\($0.subject)",
-          "records": "\($0.records)",
-        ])
+      var fields: Logger.Metadata = [
+        "id": "\($0.id)", "log": "\($0.log)", "subject": "\($0.subject)",
+        "records": "\($0.records)",
+      ]
+      if !$0.remains.isEmpty { fields["remains"] = "\($0.remains)" }
+      logger.notice("\(LineLogHandler.erasureMessage)", metadata: fields)
     }
   }
 }

@@ -8,7 +8,8 @@ package import LogState
 /// else goes on with a merge. A log whose turn fails, or lacks space, rests until `retry`.
 ///
 /// A new file may take half of the free space above the margin, and a merge is given up when none is left. So the index never
-/// takes what deletions need. On a full disk, tables stay in memory up to their limit; beyond that, searches scan.
+/// takes what deletions need. On a full disk, tables stay in memory up to their limit; beyond that, searches scan. A file
+/// that a sweep cannot rewrite for lack of space is deleted, and its rows are built again.
 package final class IndexWorker<D: Disk> {
   package enum Outcome: Sendable, Equatable {
     case worked
@@ -38,6 +39,8 @@ package final class IndexWorker<D: Disk> {
   private var merges: [UInt64: [FileMerge<D>]] = [:]
   /// The logs whose last turn has failed. A failure is reported once.
   private var failing: Set<UInt64> = []
+  /// Whether a file did not fit in the current turn.
+  private var lacksSpace: Bool = false
   /// The sweep in progress: its entry, the logs as of its start, and those whose files may still have rows of gone records.
   private var sweep: (entry: UInt64, logs: LogTable, left: Set<UInt64>)?
 
@@ -79,6 +82,7 @@ package final class IndexWorker<D: Disk> {
       return sweep?.left.isEmpty == true ? .worked : resting.isEmpty ? .idle : .resting
     }
     var turn: Turn = .done
+    lacksSpace = false
     if let named = logs[id: id], named.isIndexed {
       turn = work(on: AppliedLog(named, history: history, entry: entry), reader)
     } else {
@@ -86,6 +90,7 @@ package final class IndexWorker<D: Disk> {
       failing.remove(id)
       indexes.drop(id, asOf: entry)
     }
+    noteDelay(of: id, in: logs, after: turn)
     if sweep?.left.contains(id) == true, isSwept(id, after: turn) { sweep?.left.remove(id) }
     switch turn {
     case .done: due.remove(id)
@@ -97,6 +102,18 @@ package final class IndexWorker<D: Disk> {
       indexes.sweeps.withLock { $0.isStuck = isStuck }
     }
     return .worked
+  }
+
+  private func noteDelay(of id: UInt64, in logs: LogTable, after turn: Turn) {
+    var delay: IndexDelay?
+    if turn != .done, let log = logs[id: id] {
+      let end: UInt64 = min(indexes.all[id]?.end ?? 0, log.offsets.upperBound)
+      let unread: UInt64 = log.removed.keptCount(in: log.offsets.clamped(to: end..<UInt64.max))
+      if turn == .rest || unread > indexes.memory.limits.tableRows { delay = .behind }
+      if failing.contains(id), turn == .rest { delay = .failed }
+      if lacksSpace { delay = .lacksSpace }
+    }
+    indexes.knownDelays.withLock { [delay] in $0[id] = delay }
   }
 
   // MARK: Choosing a log
@@ -200,6 +217,7 @@ package final class IndexWorker<D: Disk> {
     throws(CommitLogError) -> Turn
   {
     guard UInt64(table.count) * Self.bytesPerRow <= spaceForFile() else {
+      lacksSpace = true
       // A merge may free space.
       return try merge(index, log) == .again ? .again : .rest
     }
@@ -220,11 +238,20 @@ package final class IndexWorker<D: Disk> {
 
   private func merge(_ index: TermIndex<D>, _ log: AppliedLog) throws(CommitLogError) -> Turn {
     let choice: MergePolicy.Choice = try beginMerge(index, log)
-    guard let merge = merges[log.id]?.last else { return choice == .nothing ? .done : .rest }
+    guard let merge = merges[log.id]?.last else {
+      guard choice == .needsSpace else { return .done }
+      if let file = index.files.first(where: { isUnswept($0, of: log.id) }) {
+        indexes.rebuild(index, from: file, because: "a sweep lacks the space to rewrite it")
+        return .again
+      }
+      lacksSpace = true
+      return .rest
+    }
     do throws(FileMerge<D>.Failure) {
       guard let file = try merge.step(rows: Self.rowsPerStep) else {
         guard spaceForFile() == 0 else { return .again }
         abandonMerges(of: log.id)
+        lacksSpace = true
         return .rest
       }
       merges[log.id]?.removeLast()

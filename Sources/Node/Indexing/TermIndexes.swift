@@ -43,6 +43,8 @@ package final class TermIndexes<D: Disk>: Sendable {
   /// The entry as of which the files are to have no row of a record that is gone, and the last one for which that was done.
   /// The work is stuck while a log that it needs rests.
   let sweeps: Mutex<(wanted: UInt64, done: UInt64, isStuck: Bool)> = Mutex((0, 0, false))
+  /// By the id of the log, as of its last turn.
+  let knownDelays: Mutex<[UInt64: IndexDelay]> = Mutex([:])
   /// By log, the files from before the start that no index has loaded; nil until they are listed. Held while an index is
   /// opened or dropped, which waits for the disk.
   private let stored: Mutex<[UInt64: [IndexFileName]]?> = Mutex(nil)
@@ -125,16 +127,24 @@ package final class TermIndexes<D: Disk>: Sendable {
   /// Has an index build the rows of an unreadable file again. Returns false if the file may be read later.
   func repair(_ failure: IndexFile<D>.Failure, in index: TermIndex<D>) -> Bool {
     guard !failure.error.isRetryable else { return false }
-    let lost: [IndexFile<D>] = index.cut(before: failure.file)
-    guard !lost.isEmpty else { return true }
-    noteRebuild(of: failure.file.name, after: failure.error)
-    folder.retire(lost.map(\.name))
-    noteChanges(of: [index.log])
+    rebuild(index, from: failure.file, because: failure.error.cause)
     return true
   }
 
-  private func noteRebuild(of name: IndexFileName, after error: CommitLogError) {
-    note("\(folder.path(of: name)): \(error.cause); the index is rebuilt from the records")
+  /// The indexes that cannot keep up, by the id of the log.
+  package var delays: [UInt64: IndexDelay] { knownDelays.withLock { $0 } }
+
+  /// Gives up a file and all later ones. The index then reads their records again.
+  func rebuild(_ index: TermIndex<D>, from file: IndexFile<D>, because cause: String) {
+    let lost: [IndexFile<D>] = index.cut(before: file)
+    guard !lost.isEmpty else { return }
+    noteRebuild(of: file.name, because: cause)
+    folder.retire(lost.map(\.name))
+    noteChanges(of: [index.log])
+  }
+
+  private func noteRebuild(of name: IndexFileName, because cause: String) {
+    note("\(folder.path(of: name)): \(cause); the index is rebuilt from the records")
   }
 
   private func list(_ stored: inout [UInt64: [IndexFileName]]?) throws(CommitLogError) {
@@ -160,7 +170,7 @@ package final class TermIndexes<D: Disk>: Sendable {
         found.append(try folder.load(name))
       } catch {
         guard !error.isRetryable else { throw error }
-        noteRebuild(of: name, after: error)
+        noteRebuild(of: name, because: error.cause)
       }
     }
     found.sort {

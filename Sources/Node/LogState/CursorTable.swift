@@ -191,6 +191,12 @@ package struct CursorTable: Equatable, Sendable {
       item.cursor.creator = before.creator
       item.cursor.isInFurtherPartition = before.isInFurtherPartition
       item.cursor.topicPartitions = max(cursor.topicPartitions, before.topicPartitions)
+      // A consumer may commit where it stands, or what it had read before it learned of the loss. Moving back starts anew.
+      if cursor.nextOffset >= before.nextOffset, cursor.nextOffset < before.missedEnd {
+        item.cursor.missedEnd = max(cursor.missedEnd, before.missedEnd)
+      } else if cursor.missedEnd <= cursor.nextOffset || cursor.nextOffset < before.nextOffset {
+        item.cursor.missedEnd = 0
+      }
       items.change(item.key) { $0 = item }
       return addToTallies(0, bytes: item.cursor.bytes - before.bytes, for: before)
     }

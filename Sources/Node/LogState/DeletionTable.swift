@@ -5,6 +5,8 @@ package import ClusterProtocol
 package struct DeletionTable: Sendable {
   /// Number of deleted logs whose names are kept at least. At twice as many, the older half is forgotten.
   static let keptLogs = 2_048
+  /// Of one log.
+  private static let maxMissed: Int = 16
 
   private struct Trim: Keyed {
     /// The log's id; 0 for the default log.
@@ -25,12 +27,16 @@ package struct DeletionTable: Sendable {
   package private(set) var names: Set<String> = []
   /// The ids of the logs that were created with one of `names`.
   package private(set) var successors: Set<UInt64> = []
+  /// Invariant: those of one log are in the order of their entries, and their ends descend. A reader that is behind an earlier
+  /// change is also behind a later one with a higher end, which replaces it.
+  package private(set) var missed: [MissedChange] = []
 
   package init() {}
 
   init(_ saved: Deletions?) {
     guard let saved else { return }
     logs = saved.logs
+    missed = saved.missed
     names = Set(logs.map(\.name))
     successors = Set(saved.successors)
     forgotten = saved.forgotten ?? DeletedLog()
@@ -43,9 +49,10 @@ package struct DeletionTable: Sendable {
 
   /// The table in a checkpoint; nil if it is empty.
   var saved: Deletions? {
-    guard !logs.isEmpty || trims.count > 0 else { return nil }
+    guard !logs.isEmpty || trims.count > 0 || !missed.isEmpty else { return nil }
     var saved = Deletions()
     saved.logs = logs
+    saved.missed = missed
     saved.successors = successors.sorted()
     saved.forgotten = forgotten
     saved.forgottenOfGroups = forgottenOfGroups.values.sorted { $0.id < $1.id }
@@ -99,6 +106,21 @@ package struct DeletionTable: Sendable {
     }
   }
 
+  mutating func note(_ change: MissedChange) {
+    var new: MissedChange = change
+    let isCrowded: Bool = missed.count { $0.log == new.log } >= Self.maxMissed
+    // To make room, the last one gives its end to the new one. Then too many readers are told, not too few.
+    if isCrowded, let last = missed.last(where: { $0.log == new.log }), last.end > new.end {
+      new.end = last.end
+      new.position = last.position
+    }
+    for old in missed where old.log == new.log && old.end <= new.end {
+      new.since = max(new.since, old.since)
+    }
+    missed.removeAll { $0.log == new.log && $0.end <= new.end }
+    missed.append(new)
+  }
+
   mutating func noteTrim(of id: UInt64, in index: UInt64, end: UInt64) {
     trims.insert(Trim(key: id, index: index, end: end))
     trims.change(id) { ($0.index, $0.end) = (index, end) }
@@ -112,6 +134,7 @@ package struct DeletionTable: Sendable {
 
   private mutating func noteDeletion(of log: NamedLog, in index: UInt64) {
     trims.remove(log.id)
+    if !missed.isEmpty { missed.removeAll { $0.log == log.id } }
     successors.remove(log.id)
     names.insert(log.name)
     var deleted: DeletedLog = log.keptEnd

@@ -1,4 +1,5 @@
 package import ClusterProtocol
+import CommitLog
 
 /// An erasure removes records from every read at once, and their bytes from every file by a deadline (rule 64).
 ///
@@ -7,7 +8,7 @@ package import ClusterProtocol
 /// 3. Each server rewrites its files that have records which were dead by that entry, whatever has deleted them (`Sweeper`).
 ///    The leader does the same for the bucket, and notes the first restore point without them (`ObjectSweep`).
 /// 4. The leader asks all members whether their files are clean, and looks whether the earlier restore points have expired
-///    (`SweepSurvey`). Then an entry finishes the sweep, and its erasures are forgotten.
+///    (`SweepSurvey`). Then an entry finishes the sweep, and its erasures leave `open`.
 ///
 /// While a sweep is open, a server drops each dead record from all that it packs, uploads or receives. So what is clean stays
 /// clean. When the sweep is finished, no member has such a record left to pass on.
@@ -16,6 +17,7 @@ extension Erasures {
   private static let day: UInt64 = 86_400_000_000_000
   /// Beyond this, a new erasure joins the last one.
   private static let maxOpen: Int = 10_000
+  private static let maxFinished: Int = 1_000
   /// How long readers get for the tombstones of an urgent erasure.
   private static let leastTombstoneTime: UInt64 = 10_000_000_000
 
@@ -34,6 +36,7 @@ extension Erasures {
     let old: ErasureState? =
       open.last { $0.id == step.id } ?? (open.count >= Self.maxOpen ? open.last : nil)
     new.tombstones += old?.tombstones ?? []
+    new.tombstoneEnds += old?.tombstoneEnds ?? []
     let soonest: UInt64 = new.tombstones.isEmpty ? 0 : Self.leastTombstoneTime
     new.due = step.time + (isUrgent ? soonest : 7 * Self.day)
     new.deadline = new.due + min(max(bucketKeep, Self.day), 1 << 62) + Self.day
@@ -62,7 +65,8 @@ extension Erasures {
     }
     if change.sweepTime > 0 {
       for place in open.indices where Self.isReady(open[place], at: change.sweepTime) {
-        (open[place].sweep, open[place].tombstones) = (index, [])
+        open[place].sweep = index
+        open[place].forgetTombstones()
       }
       sweeps.append(SweepState(index: index))
       lastSweep = index
@@ -74,7 +78,42 @@ extension Erasures {
     }
     guard change.finished > 0 else { return }
     sweeps.removeAll { $0.index <= change.finished }
+    for var erasure in open
+    where change.finishTime > 0 && (1...change.finished).contains(erasure.sweep) {
+      erasure.finished = change.finishTime
+      erasure.leavesVersions = change.leavesVersions
+      finished.append(erasure)
+    }
+    finished = finished.suffix(Self.maxFinished)
     open.removeAll { (1...change.finished).contains($0.sweep) }
+  }
+
+  /// The changes that remove the tombstones of these erasures, and the last tombstone of each log as readers miss it.
+  package static func removals(ofTombstones erasures: [ErasureState])
+    -> (changes: [LogChange], missed: [MissedChange])
+  {
+    var runs: [UInt64: [DeletionVector.Run]] = [:]
+    var missed: [UInt64: MissedChange] = [:]
+    for erasure in erasures {
+      let numbers: [UInt64] = erasure.tombstones
+      for place in stride(from: 0, to: numbers.count - 3, by: 4) {
+        let log: UInt64 = numbers[place]
+        let offsets: Range<UInt64> = numbers[place + 1]..<numbers[place + 1] + numbers[place + 2]
+        runs[log, default: []].append(DeletionVector.Run(offsets, bytes: numbers[place + 3]))
+        guard offsets.upperBound > missed[log]?.end ?? 0 else { continue }
+        let position: UInt64 = erasure.tombstoneEnds.dropFirst(place / 4).first ?? 0
+        missed[log] = MissedChange(of: log, end: offsets.upperBound, position: position)
+        // The entry after the tombstones has removed the values.
+        if position > 0 { missed[log]?.since = GroupPosition.index(position) + 1 }
+      }
+    }
+    let changes: [LogChange] = runs.sorted { $0.key < $1.key }.map { (id, own) -> LogChange in
+      var change: LogChange = LogChange(of: id)
+      change.removed =
+        DeletionVector(own.sorted { $0.offsets.lowerBound < $1.offsets.lowerBound }).encoded
+      return change
+    }
+    return (changes, changes.compactMap { missed[$0.log] })
   }
 
   /// A clean restore point vouches for the later ones only while this cluster goes on from it. After a restore, a take-over
@@ -88,5 +127,12 @@ extension Erasures {
   package static func isReady(_ erasure: ErasureState, at time: UInt64) -> Bool {
     erasure.sweep == 0
       && (erasure.tombstones.isEmpty || min(erasure.due, erasure.time + day) <= time)
+  }
+}
+
+extension ErasureState {
+  mutating func forgetTombstones() {
+    tombstones = []
+    tombstoneEnds = []
   }
 }

@@ -156,7 +156,7 @@ package struct NamedLog: Keyed, Equatable {
     }
   }
 
-  /// How many entries have erased records. A guard from before one of them is stale.
+  /// How many entries have erased records. A guard from before one of them needs `RecentRemovals`.
   package internal(set) var erasures: UInt64 {
     get { facts.erasures }
     set {
@@ -176,6 +176,9 @@ package struct NamedLog: Keyed, Equatable {
     get { extras?.ends ?? [] }
     set { extras = Extras(extras?.stream, subtreeTimes, newValue) }
   }
+
+  /// Whether compaction is on, or has had a pass.
+  package var mayBeCompacted: Bool { compacts || facts.compaction != nil }
 
   /// The first offset that no complete pass has seen.
   package var compactedEnd: UInt64 {

@@ -38,6 +38,7 @@ extension ReplicatedState {
     idleTime = checkpoint.idleTime
     doubtedUntil = checkpoint.doubtedUntil
     erasures = checkpoint.erasures ?? Erasures()
+    letterRoutes = LetterRoutes(checkpoint.letterRoutes)
     if let saved = checkpoint.access { access = AccessTable(saved: saved) }
     (bucket, lastChange) = (checkpoint.bucket ?? BucketState(), checkpoint.lastChange)
   }
@@ -67,6 +68,7 @@ extension ReplicatedState {
     checkpoint.idleTime = idleTime
     checkpoint.doubtedUntil = doubtedUntil
     if erasures != Erasures() { checkpoint.erasures = erasures }
+    checkpoint.letterRoutes = letterRoutes.saved
     checkpoint.access = access.saved
     checkpoint.transactions = transactions.states
     checkpoint.openRecords = logs.allOpen.states

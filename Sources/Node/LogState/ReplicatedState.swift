@@ -18,6 +18,7 @@ package struct ReplicatedState: Sendable {
   package internal(set) var queues = QueueTable()
   package internal(set) var access: AccessTable = .init()
   package internal(set) var erasures: Erasures = Erasures()
+  package internal(set) var letterRoutes: LetterRoutes = LetterRoutes()
   /// The last stored time of the leaders' `IdleClock`, in nanoseconds.
   package internal(set) var idleTime: UInt64 = 0
   /// Each entry whose log time may be too early was appended before this time (`StampWatch`). It is `.max` while there can be
@@ -77,7 +78,8 @@ package struct ReplicatedState: Sendable {
   }
 
   /// Updates the state with the next entry.
-  /// - Parameter skipsParts: whether the caller brings `logs`, `deletions`, `queues` and `cursors` up to date with `shareTables`.
+  /// - Parameter skipsParts: whether the caller brings `logs`, `deletions`, `queues`, `letterRoutes` and `cursors` up to date with
+  ///   `shareTables`.
   /// - Returns: `PendingEntry.endedLogs`, unless it `skipsParts`.
   @discardableResult
   package mutating func apply(
@@ -138,6 +140,9 @@ package struct ReplicatedState: Sendable {
         if featureLevel < FeatureLevel.version2, entry.level >= FeatureLevel.version2 {
           doubtedUntil = header.logTime
         }
+        if featureLevel < FeatureLevel.version21, entry.level >= FeatureLevel.version21 {
+          letterRoutes.add(groups, logs)
+        }
         featureLevel = max(featureLevel, entry.level)
         if featureLevel >= FeatureLevel.groups { histories.beginLeaderEpochs(at: header.logTime) }
       }
@@ -168,6 +173,7 @@ package struct ReplicatedState: Sendable {
       logs = other.logs
       deletions = other.deletions
       queues = other.queues
+      letterRoutes = other.letterRoutes
       // Commits were skipped, too. An id is forgotten only for another, so none can have come and gone.
       if logs.hasTransactionalIDs { cursors = other.cursors }
     } else {
@@ -249,11 +255,18 @@ package struct ReplicatedState: Sendable {
       lastChange = entry.header.index
     }
     if all.doubtedUntil > 0 { doubtedUntil = all.doubtedUntil }
-    if let change = all.erasure { erasures.apply(change, in: entry.header.index, histories) }
+    if let change = all.erasure {
+      erasures.apply(change, in: entry.header.index, histories)
+      note(change.missed, in: entry.header.index)
+    }
     if let changes = all.access { access.apply(changes, at: entry.header.logTime) }
     for change in all.groups { groups.apply(change) }
     for change in all.sequences { sequences.apply(change) }
     guard !skipsLogs else { return all.sequences }
+    for change in all.groups where featureLevel >= FeatureLevel.version21 {
+      guard let log = change.letters?.added.first, let group = groups[change.name] else { continue }
+      letterRoutes.add(group.source, to: log)
+    }
     for change in all.queues {
       queues.apply(change)
       logs.apply(change)
@@ -270,6 +283,7 @@ package struct ReplicatedState: Sendable {
       if !change.name.isEmpty, change.settings?.queue != nil { queues.create(change.log) }
       guard change.deletes else { continue }
       queues.remove(change.log)
+      letterRoutes.remove(change.log)
       cursors.removeAll(of: change.log)
       sequences.removeAll(of: change.log)
     }

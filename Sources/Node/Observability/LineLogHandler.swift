@@ -7,6 +7,8 @@ package import Logging
 package struct LineLogHandler: LogHandler {
   /// The message of the lines that say who has changed what. No flood displaces them.
   package static let changeMessage: String = "an administrative change"
+  /// The same for the lines that prove the end of an erasure.
+  package static let erasureMessage: String = "an erasure is finished"
 
   package var metadata: Logger.Metadata = [:]
   private var level: Logger.Level
@@ -41,7 +43,7 @@ package struct LineLogHandler: LogHandler {
 
   package func log(event: LogEvent) {
     let message: String = "\(event.message)"
-    let isEssential: Bool = message == Self.changeMessage
+    let isEssential: Bool = message == Self.changeMessage || message == Self.erasureMessage
     // Whoever turns on debug messages wants to see every line.
     guard isEssential || logLevel <= .debug || repeated.admit(message) else { return }
     let details = metadata.merging(event.metadata ?? [:]) { _, new in new }

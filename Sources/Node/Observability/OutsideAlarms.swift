@@ -5,7 +5,7 @@ import Synchronization
 /// Collects a server's alarms about matters outside the log. Safe to use from any thread.
 package final class OutsideAlarms: Sendable {
   package enum Source: CaseIterable, Sendable {
-    case files, otherServers, seeds, groups, erasures, stop
+    case files, otherServers, seeds, groups, erasures, indexes, stop
   }
 
   private let runner: ReplicaRunner

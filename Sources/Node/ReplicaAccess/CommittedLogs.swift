@@ -17,6 +17,10 @@ package struct CommittedLogs: Sendable {
   package let histories: Histories
   /// Term of the entry `index`.
   package let term: UInt64
+  /// Whether files may have the bytes of erased records.
+  package let hasOpenErasures: Bool
+  /// Whether `named` lacks the records of erasures that come after `index`: see `Replica.stateWithoutErased`.
+  package fileprivate(set) var hidesErased: Bool = false
 
   @inline(__always)
   package init(_ state: borrowing ReplicatedState) {
@@ -29,6 +33,7 @@ package struct CommittedLogs: Sendable {
     featureLevel = state.featureLevel
     histories = state.histories
     term = state.tail.lastTerm
+    hasOpenErasures = !state.erasures.open.isEmpty
   }
 
   /// Moves on to a later entry with the same `ReplicaStates.tablesRevision`.
@@ -39,5 +44,10 @@ package struct CommittedLogs: Sendable {
 
 extension Replica {
   /// A call of the initializer from another module would copy the whole state.
-  package var committedLogs: CommittedLogs { CommittedLogs(states.applied) }
+  package var committedLogs: CommittedLogs {
+    guard let state = stateWithoutErased else { return CommittedLogs(states.applied) }
+    var logs: CommittedLogs = CommittedLogs(state)
+    logs.hidesErased = true
+    return logs
+  }
 }

@@ -117,7 +117,17 @@ extension ReplicaRunner {
     if logs.index < index { await wait(within: .seconds(1)) { $0.appliedIndex >= index } }
     var report: ServerReport = ServerReport()
     report.name = status.members.first { $0.id == id }?.name ?? ""
-    (report.clusterID, report.appliedIndex) = ("\(identity.clusterID)", logs.index)
+    report.clusterID = "\(identity.clusterID)"
+    guard logs.index >= index else { return report }
+    let isSaved: Bool = await withCheckedContinuation { caller in
+      eventLoop.execute { [self] in
+        guard !isStopping else { return caller.resume(returning: false) }
+        readerThread.run { [disk = replica.disk] in
+          caller.resume(returning: disk.confirm(through: index))
+        }
+      }
+    }
+    if isSaved { report.appliedIndex = index }
     return report
   }
 

@@ -5,11 +5,13 @@ import LogState
 import Raft
 
 extension ReplicaRunner {
-  /// Raised by the leader, whose limit counts. Without transactions, only compaction needs room, and has an alarm of its own.
+  /// Raised by the leader, whose limit counts. Without transactions and erasures, only compaction needs room, and has an alarm
+  /// of its own.
   var deletionVectorAlarm: ServerAlarm? {
-    guard replica.core.role == .leader, replica.states.applied.logs.hasTransactionalIDs else {
-      return nil
-    }
+    guard replica.core.role == .leader,
+      replica.states.applied.logs.hasTransactionalIDs
+        || !replica.states.applied.erasures.lastIDs.isEmpty
+    else { return nil }
     let limit: Int = replica.settings.maintenance.compaction.deletionVectorBytes
     let (kind, effect): (AlarmKind, String)
     switch DeletionVectorUse(replica.states.applied.logs, limit: limit) {
@@ -19,7 +21,8 @@ extension ReplicaRunner {
     }
     return ServerAlarm(
       kind,
-      "aborts and compaction have used \(effect) of limits.deletionVectorBytes (\(limit) bytes). At 7/8, transactional records "
-        + "are refused: raise it on all servers, or truncate logs with many removed records")
+      "aborts, erasures and compaction have used \(effect) of limits.deletionVectorBytes (\(limit) bytes). At 7/8, "
+        + "transactional records are refused, and at the limit erasures: raise it on all servers, or truncate logs with many "
+        + "removed records")
   }
 }

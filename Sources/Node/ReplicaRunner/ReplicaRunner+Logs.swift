@@ -64,11 +64,17 @@ extension ReplicaRunner {
   package func backupStream(salvages: Bool) throws(CommitLogError) -> BackupStream {
     let (committed, engine): (CommittedLogs, LogEngine<LinuxDisk>) = (logs, replica.engine)
     engine.noteCommitted(committed.index)
+    // Its files have erased records, and it lacks the entries that say which.
+    if committed.hidesErased { throw .incomplete(entries: 1...max(1, committed.index)) }
     let mayOmitState = salvages && !logs.named.wasUsed
     do throws(CommitLogError) {
       if mayOmitState, let first = log.segmentFiles.first { try log.check(first.path) }
-      return try replica.disk.checkpointer.withFirstState { (state, index) throws(CommitLogError) in
-        try log.backupStream(committedEnd: committedEnd, state: state, stateIndex: index) {
+      return try replica.disk.checkpointer.withBackupState(
+        withoutErasedAsOf: committed.hasOpenErasures ? committed.index : nil
+      ) { (state, index, live) throws(CommitLogError) in
+        try log.backupStream(
+          committedEnd: committedEnd, state: state, stateIndex: index, live: live
+        ) {
           var needed = NeededRecords()
           needed.add($0, upTo: $1, committed.named, defaultStart: committed.defaultStart, engine)
           return needed.isEmpty

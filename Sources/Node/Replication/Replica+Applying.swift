@@ -40,6 +40,7 @@ extension Replica {
     states.truncate(from: index)
     diskQueue.unblock()
     recentTerms.forget()
+    recentTerms.removals.forget()
   }
 
   func apply(through index: UInt64) {

@@ -88,6 +88,7 @@ extension Replica {
     case .moveStart(let start): proposeStart(start)
     case .trim(let changes): propose(.logs, LogChanges(changes))
     case .compact(let changes):
+      for change in changes { recentTerms.removals.add(compacted: change.removed, of: change.log) }
       propose(.logs, LogChanges(changes))
     case .resumeSnapshot: continueSnapshot()
     case .handOver: yieldLeadership()

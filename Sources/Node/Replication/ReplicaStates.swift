@@ -54,6 +54,9 @@ package struct ReplicaStates {
     tablesRevision += 1
   }
 
+  /// Call when readers get other tables although no entry was applied.
+  mutating func reviseTables() { tablesRevision += 1 }
+
   private mutating func revise(for kind: FrameKind) {
     switch kind {
     case .data, .parts, .cursors, .groups: break

@@ -5,6 +5,7 @@ import Foundation
 import JSON
 import LogAPI
 import Synchronization
+import TextFile
 
 struct EraseCommand: Verb {
   static let configuration: CommandConfiguration = CommandConfiguration(
@@ -12,16 +13,17 @@ struct EraseCommand: Verb {
     discussion: """
         distlog-client erase accounts --key alice
         distlog-client erase '*' --tag customer-17 --now --wait --yes
+        distlog-client erase 'shop-*' --keys-from leavers.txt
         distlog-client erase --deleted
 
-      When the command returns, no server serves the records; if one has not confirmed that, the command fails. Their bytes \
-      leave all servers and the bucket in a sweep, which `erasure list` shows. Backup files keep them. A pattern skips queues \
-      and the log "default".
+      When the command returns, no server serves the records, or their dead letters. If some remain, or a server has not \
+      confirmed, it erases the rest, and exits with 10. Their bytes leave all servers and the bucket in a sweep, which \
+      `erasure list` shows. Earlier backup files keep them.
       """)
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
 
-  @Argument(help: "A named log, a topic, a partition, or a prefix with *.")
+  @Argument(help: "A log, a queue, a topic, a partition, or a prefix with *.")
   var log: String?
 
   @Option(
@@ -30,6 +32,12 @@ struct EraseCommand: Verb {
       "Erase the records with this key; repeatable. After `erase`, --key means the same.",
       valueName: "key"))
   var keys: [String] = []
+
+  @Option(
+    help: ArgumentHelp(
+      "Erase the records with the keys in this file, one on each line; - is standard input.",
+      valueName: "file"))
+  var keysFrom: String?
 
   @Option(
     name: .customLong("tag"),
@@ -56,9 +64,11 @@ struct EraseCommand: Verb {
   @OptionGroup var confirmation: Confirmation
 
   func validate() throws {
-    guard [!(keys + tags).isEmpty, !offsets.isEmpty, deleted].count(where: { $0 }) == 1 else {
+    let ways: [Bool] = [!keys.isEmpty || keysFrom != nil, !tags.isEmpty, !offsets.isEmpty, deleted]
+    guard ways.count(where: { $0 }) == 1 else {
       throw ValidationError(
-        "Choose the records in one way: by --key or --tag, by --offset, or with --deleted.")
+        "Choose the records in one way: by --key or --keys-from, by --tag, by --offset, or with --deleted. "
+          + "Two commands erase the records that either chooses.")
     }
     guard (log == nil) == deleted else {
       throw ValidationError(
@@ -68,65 +78,103 @@ struct EraseCommand: Verb {
   }
 
   func run(_ context: VerbContext) async throws {
+    let terms: [String] = try terms()
     let client: DistlogClient = try context.client()
     let goesOn: Bool = try await confirmation.permits(context) {
       guard !deleted else {
         return Confirmation.Effect(text: "rewrite each file and object that has deleted records")
       }
-      let found: ErasureResult = try await erase(by: client, dryRun: true)
+      let found: ErasureReport = try await erase(terms, by: client, dryRun: true)
       found.warnings.forEach(context.notes.warnNow)
       return Confirmation.Effect(
-        text: "permanently erase \(found.summary) on every server", json: found.json)
+        text: "permanently erase \(found.summary) on every server",
+        state: found.counts.isEmpty ? nil : String(found.counts.dropLast()), json: found.json)
     }
     guard goesOn else { return }
-    var result: ErasureResult = try await erase(by: client, dryRun: false)
-    if confirmation.yes, !deleted { result.warnings.forEach(context.notes.warnNow) }
-    guard let erasure = result.erasure else {
+    var report: ErasureReport = try await erase(terms, by: client, dryRun: false)
+    if confirmation.yes, !deleted { report.warnings.forEach(context.notes.warnNow) }
+    guard let erasure = report.erasure else {
       throw ProgramFailure(.protocolError, code: .malformedAnswer, "the answer names no erasure")
     }
+    // The end of the sweep shows that all servers have the erasure, but not that records have gone which it has left.
+    let waits: Bool = wait && report.response.skipped.isEmpty
     // A wait can take days, and Ctrl-C must not hide what is erased already.
-    let text: String =
-      (deleted ? "" : "erased \(result.summary); ")
-      + "erasure \(erasure.id) removes the bytes by \(CalendarTime.format(erasure.deadline))"
-      + (wait ? "\n" : ": see `distlog-client erasure list`\n")
-    if !wait || !context.isJSON {
-      try context.show(json: result.json(isFinished: false), table: text)
+    var text: String = deleted ? "" : "\(report.counts)erased \(report.summary); "
+    text += "erasure \(erasure.id) removes the bytes by \(CalendarTime.format(erasure.deadline))"
+    if let remains = erasure.remains { text += ", but \(remains)" }
+    text += waits ? "\n" : ": see `distlog-client erasure list`\n"
+    if !waits || !context.isJSON {
+      try context.show(json: report.json(isFinished: false, remains: erasure.remains), table: text)
     }
-    if !result.unconfirmed.isEmpty {
-      let failure: ProgramFailure = .unconfirmed("the erasure", on: result.unconfirmed)
-      guard wait else { throw failure }
-      context.notes.warnNow(failure.message)
+    if let error = DistlogError(unlessComplete: report.response) {
+      guard waits else { throw error }
+      context.notes.warnNow(error.message)
     }
-    guard wait else { return }
-    try await awaitSweep(erasure.id, client, context.notes)
-    result.unconfirmed = []
+    guard waits else { return }
+    let remains: String? = try await awaitSweep(erasure.id, client, context.notes)
+    report.response.unconfirmed = []
     try context.show(
-      json: result.json(isFinished: true),
-      table: "erasure \(erasure.id) is finished: the bytes are gone\n")
+      json: report.json(isFinished: true, remains: remains),
+      table:
+        "erasure \(erasure.id) is finished\(remains.map { ", but \($0)" } ?? ": the bytes are gone")\n"
+    )
+  }
+
+  /// The keys or tags, each once. Blank lines in the file, and blanks around a key there, do not count.
+  private func terms() throws -> [String] {
+    var all: [String] = keys + tags
+    if let keysFrom {
+      let lines: [String] = try text(of: keysFrom).split(whereSeparator: \.isNewline)
+        .map { $0.trimmingCharacters(in: .whitespaces) }.filter { !$0.isEmpty }
+      guard !lines.isEmpty else { throw ProgramFailure.usage("--keys-from \(keysFrom) has no key") }
+      all += lines
+    }
+    var seen: Set<[UInt8]> = []
+    return all.filter { seen.insert(Array($0.utf8)).inserted }
+  }
+
+  private func text(of file: String) throws -> String {
+    func failure(_ cause: String) -> ProgramFailure {
+      ProgramFailure(.localIO, code: .localIO, "--keys-from \(file) \(cause)")
+    }
+    guard file == "-" else {
+      do { return try TextFile.read(file, maxBytes: 16 << 20) } catch { throw failure("\(error)") }
+    }
+    guard
+      let text = String(data: try FileHandle.standardInput.readToEnd() ?? Data(), encoding: .utf8)
+    else { throw failure("is not UTF-8 text") }
+    return text
   }
 
   @MainActor
-  private func erase(by client: DistlogClient, dryRun: Bool) async throws -> ErasureResult {
-    guard let log else { return try await client.eraseDeleted(now: now) }
-    do {
-      return try await client.erase(
-        log, binaryKeys: bytes(of: keys), tags: bytes(of: tags), offsets: offsets, now: now,
-        dryRun: dryRun)
-    } catch let error as DistlogError where error.reason == .aclDenied && log == "*" {
-      // For other commands, a denial on `*` means that the right on any one log would do.
-      var failure: ProgramFailure = ProgramFailure(error)
-      failure.message = "\"\(error.metadata["subject"] ?? "")\" may not delete records of every log"
-      failure.hint =
-        "name a log or a prefix, or have an administrator allow `--action truncate --on '*'`"
-      throw failure
+  private func erase(_ terms: [String], by client: DistlogClient, dryRun: Bool) async throws
+    -> ErasureReport
+  {
+    guard terms.count <= EraseRequest.maxTerms else {
+      throw ProgramFailure.usage(
+        "\(terms.count) keys are too many for one erasure: the limit is \(EraseRequest.maxTerms)",
+        hint: "divide the file, as with `split -l \(EraseRequest.maxTerms)`")
     }
+    var request: EraseRequest = EraseRequest()
+    request.log = log ?? ""
+    let given: [[UInt8]] = try bytes(of: terms)
+    if tags.isEmpty { request.keys = given } else { request.tags = given }
+    request.offsets = offsets
+    request.deleted = deleted
+    request.now = now
+    request.dryRun = dryRun
+    return ErasureReport(
+      response: try await client.attemptErasure(request), kind: tags.isEmpty ? "key" : "tag",
+      terms: terms)
   }
 
   /// Says what it waits for, once that has stayed the same for some seconds.
   @MainActor
-  private func awaitSweep(_ id: UInt64, _ client: DistlogClient, _ notes: Notes) async throws {
+  private func awaitSweep(_ id: UInt64, _ client: DistlogClient, _ notes: Notes) async throws
+    -> String?
+  {
     let last: Mutex<(text: String, since: ContinuousClock.Instant?)> = Mutex(("", nil))
-    try await client.awaitErasure(id) { [now] erasure in
+    return try await client.awaitSweep(of: id) { [now] erasure in
       let text: String =
         erasure.pendingText + (now || erasure.isSweeping ? "" : "; --now would begin it at once")
       last.withLock { last in
@@ -143,110 +191,9 @@ struct EraseCommand: Verb {
       guard !term.isEmpty else { throw ValidationError("A key or tag must not be empty.") }
       guard base64 else { return Array(term.utf8) }
       guard let data = Data(base64Encoded: term) else {
-        throw ValidationError("A key or tag is not valid base64.")
+        throw ValidationError("\(term.debugDescription) is not valid base64.")
       }
       return Array(data)
     }
-  }
-}
-
-struct ErasureCommand: ParsableCommand {
-  static let configuration: CommandConfiguration = CommandConfiguration(
-    commandName: "erasure", abstract: "Show the erasures whose bytes are not gone yet.",
-    discussion: "  distlog-client erasure list", subcommands: [ErasureListCommand.self])
-}
-
-struct ErasureListCommand: Verb {
-  static let configuration: CommandConfiguration = CommandConfiguration(
-    commandName: "list", abstract: "List the open erasures, oldest first.",
-    discussion: """
-        distlog-client erasure list
-
-      Shows each one's deadline, and where its bytes may still be. An erasure leaves the list when they are gone.
-      """)
-
-  @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
-
-  func run(_ context: VerbContext) async throws {
-    let all: [Erasure] = try await context.client().erasures()
-    var table: Table = Table([
-      ("ID", .right), ("LOG", .left), ("RECORDS", .right), ("SUBJECT", .left), ("DEADLINE", .left),
-      ("PENDING", .left),
-    ])
-    for one in all {
-      table.add([
-        String(one.id), one.log.isEmpty ? "-" : one.log, String(one.records), one.subject,
-        CalendarTime.format(one.deadline), one.pendingText,
-      ])
-    }
-    try context.show(json: ["erasures": all.map(\.jsonWithProgress)], table: table.text)
-  }
-}
-
-extension ErasureResult {
-  fileprivate var summary: String {
-    RecordsText.count(records) + (logs.isEmpty ? "" : " of \(Self.listed(logs.keys.sorted()))")
-  }
-
-  /// Why records of the person may remain.
-  fileprivate var warnings: [String] {
-    var texts: [String] = []
-    if records == 0 {
-      texts.append("no record matches: check the spelling, unless this is a repeat")
-    }
-    if !skipped.isEmpty {
-      texts.append(
-        "not searched: \(Self.listed(skipped)). Use `queue cancel` for jobs, or `log truncate` for the log \"default\", "
-          + "and then `erase --deleted`")
-    }
-    return texts
-  }
-
-  private static func listed(_ names: [String]) -> String {
-    names.prefix(5).joined(separator: ", ")
-      + (names.count > 5 ? " and \(names.count - 5) more" : "")
-  }
-
-  fileprivate func json(isFinished: Bool) -> JSONObject {
-    var object: JSONObject = json
-    object.set("finished", isFinished)
-    return object
-  }
-
-  fileprivate var json: JSONObject {
-    var (object, counts): (JSONObject, JSONObject) = (JSONObject(), JSONObject())
-    for (name, count) in logs.sorted(by: { $0.key < $1.key }) { counts.set(name, count) }
-    object.set("records", records)
-    object.set("logs", counts)
-    object.set("skipped", skipped)
-    object.set("unconfirmed", unconfirmed)
-    object.set("erasure", erasure?.json)
-    return object
-  }
-}
-
-extension Erasure {
-  fileprivate var pendingText: String {
-    guard isSweeping else { return "everywhere; the sweep is due at \(CalendarTime.format(sweep))" }
-    let places: [String] = pending.map { "\($0.server ?? "the bucket"): \($0.detail)" }
-    return places.isEmpty ? "nowhere" : places.joined(separator: "; ")
-  }
-
-  fileprivate var json: JSONObject {
-    var object: JSONObject = ["id": id, "log": log, "subject": subject, "records": records]
-    object.set("erased", time: erased)
-    object.set("sweep", time: sweep)
-    object.set("deadline", time: deadline)
-    return object
-  }
-
-  /// Only a list of erasures has their progress.
-  fileprivate var jsonWithProgress: JSONObject {
-    var object: JSONObject = json
-    object.set("sweeping", isSweeping)
-    object.set(
-      "pending",
-      pending.map { (holder) -> JSONObject in ["server": holder.server, "detail": holder.detail] })
-    return object
   }
 }

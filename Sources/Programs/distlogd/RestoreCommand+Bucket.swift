@@ -44,11 +44,36 @@ extension RestoreCommand {
     let (found, verified): (RestorePoint, UInt64) = try RestorePoint.checked(
       marker, in: store, allowsLostPacks: allowLostObjects, reading: dryRun ? checkedBytes : nil,
       hint: "--list shows the other restore points, which often need the same object")
+    try checkErasures(after: found, marker, among: choices.points, in: store)
     try restore(found, into: dataDir ?? values["node.dataDir"].text)
     guard dryRun, verified < found.manifest.bytes, found.lostPacks.isEmpty else { return }
     note(
       "The newest \(ByteCountText.format(verified)) were read. The other objects exist with their sizes; `--check-bytes all` reads them, too."
     )
+  }
+
+  /// Throws if a later restore point shows erasures that the chosen one lacks, unless the user has accepted that. The last point
+  /// of each owner has all erasures of that owner, so earlier ones are read only if it is damaged.
+  private func checkErasures(
+    after point: RestorePoint, _ marker: RestoreMarker, among all: [RestoreMarker],
+    in store: any ObjectStore
+  ) throws {
+    var owners: Set<UInt64> = []
+    for later in all.reversed() where later.time >= marker.time && later != marker {
+      guard !owners.contains(later.manifest.owner),
+        let state = try RestorePoint.state(of: later, in: store)
+      else { continue }
+      owners.insert(later.manifest.owner)
+      guard point.state.lacksErasures(of: state) else { continue }
+      let text: String =
+        "records were erased between the restore points \(marker.name) and \(later.name), and this restore brings them back"
+      guard !allowErasedRecords else { return note("Warning: \(text). Erase them again.") }
+      throw ProgramFailure(
+        .precondition, code: .undoesErasure, text,
+        hint:
+          "restore a later point; or add --allow-erased-records, and erase them again before clients connect"
+      )
+    }
   }
 
   /// Those that `--at` and `--point` allow, oldest first. Throws if there are none.

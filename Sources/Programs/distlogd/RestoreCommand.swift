@@ -25,7 +25,7 @@ struct RestoreCommand: ParsableCommand {
 
       --from-bucket uses the server's settings: bucket.*, and node.dataDir unless --data-dir is given. It checks that all objects \
       exist, and downloads no records; only --dry-run reads them. In a dispute between copies of a cluster, it exits with 12 \
-      unless --point names a restore point. The new cluster only reads the bucket until `distlog-client bucket take-over --yes`.
+      unless --point names a restore point. So it does if the point has records that were erased later. The new cluster only reads the bucket until `distlog-client bucket take-over --yes`.
       """)
 
   @Argument(help: "The backup file; - is standard input.")
@@ -59,6 +59,8 @@ struct RestoreCommand: ParsableCommand {
     help:
       "Restore even if objects with records are lost. Reads of those records fail with DATA_LOSS.")
   var allowLostObjects: Bool = false
+  @Flag(help: "Restore a point although it has records that were erased later. Erase them again.")
+  var allowErasedRecords: Bool = false
   @Flag(help: "Only list the bucket's restore points.")
   var list: Bool = false
   @Option(name: [.short, .long], help: "For --list: table or json.")
@@ -90,8 +92,8 @@ struct RestoreCommand: ParsableCommand {
     if !fromBucket, at != nil || point != nil || list || !bucket.flags.isEmpty {
       throw ValidationError("--at, --point, --list, --config and --bucket-* need --from-bucket")
     }
-    if allowLostObjects, !fromBucket {
-      throw ValidationError("--allow-lost-objects needs --from-bucket")
+    if allowLostObjects || allowErasedRecords, !fromBucket {
+      throw ValidationError("--allow-lost-objects and --allow-erased-records need --from-bucket")
     }
     if output != nil, !list { throw ValidationError("--output needs --list") }
     if let at, TimePoint.parse(at) == nil {
@@ -111,6 +113,7 @@ struct RestoreCommand: ParsableCommand {
         + "Start them with empty data folders, and with this server's address in join.seeds (--join)."
     )
     noteEarlierAccess(asOf: "then")
+    if !fromBucket { note("Records that were erased after the backup are back: erase them again.") }
   }
 
   private func restore(_ file: String) {

@@ -1,6 +1,7 @@
 import ClientProgram
 import CommitLog
 import JSON
+import LogState
 import Replication
 
 extension RestorePoint {
@@ -25,10 +26,7 @@ extension RestorePoint {
         note("Warning: \(fault). Its records are counted, but reads of them fail.")
       }
       return (point, bytes)
-    } catch let error
-      where error is Fault || (error as? CommitLogError)?.isRemote == true
-      || [.missing, .archived].contains((error as? ObjectStoreError)?.kind)
-    {
+    } catch let error where isDamage(error) {
       let rest: String =
         (error as? Fault)?.isOfPacks == true
         ? "; `restore --allow-lost-objects` restores the other records" : ""
@@ -37,6 +35,21 @@ extension RestorePoint {
         "the restore point \(marker.name) cannot be used: \(error)",
         hint: hint + rest)
     }
+  }
+
+  /// The state at a restore point; nil if its manifest or checkpoint is damaged.
+  static func state(of marker: RestoreMarker, in store: any ObjectStore) throws -> ReplicatedState?
+  {
+    do {
+      return try RestorePoint("\(marker.manifest)", in: store, allowsLostPacks: true).state
+    } catch let error where isDamage(error) {
+      return nil
+    }
+  }
+
+  private static func isDamage(_ error: any Error) -> Bool {
+    error is Fault || (error as? CommitLogError)?.isRemote == true
+      || [.missing, .archived].contains((error as? ObjectStoreError)?.kind)
   }
 }
 

@@ -119,6 +119,7 @@ extension Mutant {
     case .uploadsWithoutReadBack, .evictsWithoutReading, .restorePointOfLaterPacks,
       .garbageIgnoresKeptManifests, .garbageIgnoresOrder:
       Needs(.bucket, with: .eviction, .packsByAge)
+    case .confirmsBeforeSave: Needs(.compaction, with: .sweeps)
     case .sweepIgnoresRestorePoints: Needs(.bucket, with: .sweeps)
     case .takeOverKeepsNothing, .garbageIgnoresKeptPoints, .movedClusterOwnsAlone,
       .bucketIgnoresOwner, .copiesShareClaim, .suspectsAwaitRehearsal:
@@ -147,6 +148,9 @@ extension Mutant {
       .guardOutlivesLog, .duplicateIgnoresValues, .guardPassesEnd, .verdictIgnoresOpenRecords,
       .conflictOnOpenRecord, .repeatIsGuarded, .idsIgnoreRecentTerms, .guardsBeforeIDs,
       .unindexedCountsAsAbsent:
+      Needs(.guards)
+    case .guardOutlivesErasure, .guardOutlivesUnknownErasure, .guardIgnoresCount,
+      .guardEndsWithAnyErasure:
       Needs(.guards)
     case .guardOutlivesHistory: Needs(.guards, under: .history)
     }

@@ -47,7 +47,9 @@ struct ReplayedLogs {
     if let settings = change.settings { logs[change.log]?.settings = settings }
     guard var log = logs.removeValue(forKey: change.log) else { return }
     let (old, removed): (Range<UInt64>, [UInt64]) = (log.offsets, change.removedOffsets)
-    if let last = removed.last, last >= old.upperBound || !log.settings.compacts {
+    if let last = removed.last,
+      last >= old.upperBound || !log.settings.compacts && !change.isErasure
+    {
       fault = fault ?? "offset \(last) of \(log.name) must not be removed"
     }
     log.removed.formUnion(removed.filter { old.contains($0) })

@@ -1,3 +1,4 @@
+import LogState
 import Raft
 import CommitLog
 import Replication
@@ -27,6 +28,18 @@ extension Simulation {
         "entry \(entry.index) of term \(entry.term) is acknowledged, but after a power cut only "
           + "\(holders.count) disks would have it")
     }
+  }
+
+  /// Has a server confirm its last applied entry, as it would an erasure. It must apply that entry after a power cut, even if it
+  /// finds no leader then (rule 64).
+  mutating func checkConfirmation(by node: Int) {
+    guard let replica = nodes[node].replica, !mayRot(node),
+      case let index = replica.applied.position.index,
+      replica.disk.confirm(through: index), let restarted = recovered(node)?.applied.position.index
+    else { return }
+    verdict.count("confirmations")
+    guard restarted < index else { return }
+    oracle.fail("n\(node + 1) confirms entry \(index), but would restart with entry \(restarted)")
   }
 
   /// The node as it would start after a power cut now, on a copy of its disk.

@@ -24,7 +24,7 @@ SEED, POLICIES = 20261126, 60 if attack.LONG else 6
 # There is no server to add, promote, remove or transfer to. With the right to do so, the call fails with another error.
 CHANGES = (ADD, PROMOTE, REMOVE, TRANSFER)
 # With the right to call them, these fail with another error: there is no such server, cursor, key or bucket, or the default log stays.
-FAILING = (*CHANGES, DELETE_CURSOR, GET_CURSOR, CREATE, CLOSE, DELETE, ERASE, LATEST, *BUCKET)
+FAILING = (*CHANGES, DELETE_CURSOR, GET_CURSOR, CREATE, CLOSE, DELETE, LATEST, *BUCKET)
 # The right for any log is enough for these.
 FOR_ANY_LOG = (INIT, LIST, ERASURES)
 # These are about the cluster, and need the right for the default log.

@@ -9,9 +9,9 @@ import sys
 from harness import checks, servers
 from harness.bucket import buckets
 from harness.bucket.evictedclusters import evict, running, save
-from harness.bucket.restorepoints import offline
+from harness.bucket.restorepoints import offline, points, restore
 from harness.bucket.uploading import status
-from harness.checks import equal, within
+from harness.checks import equal, true, within
 from harness.clients.erasing import await_finish, await_pending, erase, event, expect_on, pending, secret, stored, write
 from harness.clients.logclient import Client
 from harness.clients.stubs import log_pb2 as pb
@@ -58,7 +58,7 @@ def no_object_keeps_erased_bytes_even_of_evicted_records(cluster, bucket):
     for node in cluster.nodes:
         equal(({log: stored(Client(node), log) for log in kept}, Client(node).read("")), (kept, [b"stays"]))
     cluster.verify()
-    equal(json.loads(cluster.client("-o", "json", "erasure", "list")), {"erasures": []})
+    equal(json.loads(cluster.client("-o", "json", "erasure", "list")), {"erasures": [], "remains": None})
     cluster.client("bucket", "verify")
 
 
@@ -116,6 +116,45 @@ def a_sweep_covers_the_objects_that_replace_a_lost_manifest(_, shared):
         client = Client(server)
         await_finish(client)
         equal((stored(client, "people"), remnants.in_bucket(words, bucket)), ([(1, b"bob", b"1")], {}))
+
+
+@check
+def a_restore_to_a_point_before_an_erasure_needs_a_flag(_, shared):
+    bucket = shared.store.bucket()
+    with servers.Workspace() as workspace:
+        cluster = kafkas.cluster(workspace, *bucket.flags(interval="300ms", keep="1d"), count=1)
+        client = Client(cluster.leader())
+        client.create("people")
+        write(client, "people", event(b"ada", b"0"), event(b"bob", b"1"))
+        cluster.client("bucket", "save")
+        before = points(bucket)[-1]["name"]
+        restore(bucket, "--point", before, "--dry-run")
+        erase(client, "people", keys=[b"ada"])
+        cluster.client("bucket", "save")
+        folder = workspace.path / "restored"
+        restore(bucket, "--point", before, "--data-dir", folder, code=12, says="--allow-erased-records")
+        true(not folder.exists(), "the refused restore has made a folder")
+        restore(bucket, "--point", before, "--data-dir", folder, "--allow-erased-records", says="Erase them again")
+    with running(bucket, restores=[]) as restored:
+        equal(stored(Client(restored.leader()), "people"), [(1, b"bob", b"1")])
+
+
+@check
+def a_bucket_with_versions_is_not_reported_as_clean(_, shared):
+    """It comes last, because all prefixes get versions."""
+    shared.store.must("PUT", f"/{buckets.NAME}?versioning=",
+                      b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>")
+    with running(shared.store.bucket()) as cluster:
+        client, remains = Client(cluster.leader()), "NoncurrentVersionExpiration"
+        client.create("people")
+        write(client, "people", event(b"ada", b"0"))
+        cluster.client("bucket", "save")
+        lines = cluster.client("erase", "people", "--key", "ada", "--now", "--wait", "--yes").decode().splitlines()
+        equal([(remains in line, "are gone" in line) for line in lines], [(True, False)] * 2)
+        true(remains in cluster.client("erasure", "list").decode(), "the list is silent about the versions")
+        (finished,) = json.loads(cluster.client("-o", "json", "erasure", "list", "--finished"))["erasures"]
+        true(remains in finished["remains"], finished)
+        within(10, lambda: remains in cluster.leader().log(), "the line of the finished erasure names them")
 
 
 def main():

@@ -119,7 +119,6 @@ def deleted_records_of_all_kinds_are_swept(cluster):
     client.produce("d.queue", words[3])
     settle(cluster)
     expect_on(cluster.nodes, words, present=True)
-    equal(erase(client, "d*", keys=[b"none"], dry_run=True).skipped, ["default", "d.queue"])
     client.truncate("", first + 1)
     client.delete("d.log")
     cluster.client("queue", "cancel", "d.queue", "--offset", "0", "--yes")
@@ -298,9 +297,10 @@ def bad_requests_erase_nothing(cluster):
         client.create(name)
         write(client, name, event(b"a", b"0"))
     cluster.create("b.topic", 2)
-    cluster.client("queue", "create", "b.queue")
     invalid(lambda: erase(client, "b.open"), "either keys")
     invalid(lambda: erase(client, "b.open", keys=[b"a"], offsets=[0]), "either keys")
+    invalid(lambda: erase(client, "b.open", keys=[b"a"], tags=[b"t"]), "make two erasures")
+    invalid(lambda: erase(client, "b.open", keys=[b"%d" % n for n in range(10_001)]), "the limit is 10000")
     invalid(lambda: erase(client, "b.open", keys=[b""]), "empty")
     invalid(lambda: erase(client, "b.open", deleted=True), "name none")
     invalid(lambda: erase(client, keys=[b"a"]), "name a log")
@@ -309,9 +309,7 @@ def bad_requests_erase_nothing(cluster):
     for name in "b.none", "b.none*":
         refused(lambda name=name: erase(client, name, keys=[b"a"]), "LOG_NOT_FOUND", Code.NOT_FOUND)
     cluster.client("erase", "b.topic", "--offset", "0", "--yes", code=12, says="b.topic@")
-    cluster.client("erase", "default", "--key", "a", "--yes", code=1, says="erase --deleted")
-    true("queue cancel" in expect(lambda: erase(client, "b.queue", keys=[b"a"]), Code.FAILED_PRECONDITION).message, "no advice")
-    for name in "b.private", "b.*":
+    for name in "b.private", "b.p*", "default":
         refused(lambda name=name: erase(Client(cluster.leader(), "nobody"), name, keys=[b"a"]), "ACL_DENIED",
                 Code.PERMISSION_DENIED)
     equal([client.read(name) for name in ("b.open", "b.private")], [[b"0"], [b"0"]])
@@ -330,6 +328,7 @@ def an_erasure_is_refused_if_its_marks_do_not_fit(cluster):
     equal(erase(client, "scattered", keys=[b"b"], dry_run=True).records, 45_000)
     equal(erase(client, "scattered", keys=[b"c"]).records, 20_000)
     equal(erase(client, "scattered", keys=[b"c"], dry_run=True).records, 0)
+    within(30, lambda: "DELETION_VECTORS_LARGE" in packfiles.alarms(cluster.leader()), "the alarm at half of the limit")
     client.delete("scattered")
 
 

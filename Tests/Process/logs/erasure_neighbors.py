@@ -73,10 +73,13 @@ def backups_before_and_after_the_sweep_restore_to_the_same_records(workspace):
     client = Client(source.leader())
     client.create("people")
     write(client, "people", event(*words[:2]), event(b"bob", b"1"))
+    client.create("table", compact=pb.TOGGLE_ON)
+    write(client, "table", event(*words[:2]))
     client.produce("", words[2], b"stays")
     client.truncate("", 1)
-    waiting = erase(client, "people", keys=words[:1]).erasure
+    waiting = erase(client, "*", keys=words[:1]).erasure
     source.client("backup", str(workspace.path / "before"))
+    equal(remnants.find(words, (workspace.path / "before").read_bytes()), set(), "the words in a backup after the erasure")
     later = erase(client, deleted=True, now=True).erasure
     await_finish(client)
     source.client("backup", str(workspace.path / "after"))
@@ -90,7 +93,7 @@ def backups_before_and_after_the_sweep_restore_to_the_same_records(workspace):
             if deadlines:
                 # Its absence must not pass for its end.
                 refused(lambda client=client: open_erasures(client, id=later.id), "POSITION_MISMATCH", Code.FAILED_PRECONDITION)
-                expect_on([node], words, present=True)
+                expect_on([node], words, present=False)
                 erase(client, deleted=True, now=True)
                 await_finish(client)
             equal(open_erasures(client, id=waiting.id), [])

@@ -110,12 +110,14 @@ def a_history_returns_its_guard(cluster):
     client, logs = both(cluster, "guard")
     for log in logs:
         new = consume(client, log, keys=[b"alice"], with_guard=True)
-        equal((new.complete, new.guard), (True, pb.Guard(keys=[b"alice"], offset=0, log_id=new.log_id, history=0, erasures=1)))
+        equal((new.complete, new.guard), (True, pb.Guard(keys=[b"alice"], offset=0, log_id=new.log_id, history=0, erasures=1,
+                                                         records=1)))
         write(client, log, event(b"alice"), event(b"bob", b"gift"), event(b"alice"), event(b"carol"))
         asked = {"key_filter": b"alice", "tags": [b"gift"], "with_guard": True}
         whole = consume(client, log, **asked)
         equal((len(whole.records), whole.complete), (3, True))
-        equal(whole.guard, pb.Guard(keys=[b"alice"], tags=[b"gift"], offset=4, log_id=new.log_id, history=0, erasures=1))
+        equal(whole.guard, pb.Guard(keys=[b"alice"], tags=[b"gift"], offset=4, log_id=new.log_id, history=0, erasures=1,
+                                    records=4, counted_end=4))
         for fields, seen in [({"limit": 2}, [(2, True)]), ({"backward": True, "limit": 1}, [(4, True)]),
                              ({"max_records": 1}, [(1, False), (2, False), (4, True)])]:
             answers = client.stream(log=log, **{**HISTORY, **asked, **fields})

@@ -116,7 +116,7 @@ def a_recovery_serves_no_empty_records_in_place_of_swept_ones(workspace):
     await_cleaning(cluster.nodes)
     holed.kill()
     client.truncate("", 4)
-    await_pending(client, erase(client, deleted=True, now=True).erasure, holed.id, "does not answer")
+    await_pending(client, erase(client, deleted=True, now=True, allow_incomplete=True).erasure, holed.id, "does not answer")
     for node in other, leader:
         equal(node.terminate(), 0)
     fetch_packs(cluster, holed, leader, kept=0)

@@ -15,7 +15,8 @@ import sys
 import time
 
 from harness import checks, maintenance
-from harness.checks import true, within
+from harness.checks import equal, true, within
+from harness.clients.erasing import erase, event, stored, write
 from harness.clients.logclient import Client
 from harness.storage import ext4
 from harness.storage.smalldisks import LONG, MIB, small_disks
@@ -57,6 +58,38 @@ def a_deletion_frees_disks_whose_last_byte_another_program_has_taken(options):
         resumes_after(disks, "delete", "busy")
         within(LONG, lambda: all(disks.stored(node) < 2 for node in disks.nodes), "its space comes back")
         disks.expect_everywhere("quiet", [b"first"])
+
+
+@check
+def cold_segments_are_compressed_after_another_program_has_filled_the_disk(options):
+    with started(options, 12) as disks:
+        (node,) = disks.nodes
+        disks.client.create("text")
+        values = [disks.chance.randbytes(disks.segment // 1320).hex().encode() * 10 for _ in range(4 * 66)]
+        for value in values:
+            disks.client.produce("text", value)
+        maintenance.await_idle(disks.nodes)
+        true(disks.stored(node) > 4, "the segments are compressed before the disk is full")
+        disks.stop_and_fill()
+        disks.start()
+        within(LONG, lambda: disks.stored(node) < 2.5 and disks.accepts(""), "writes resume")
+        disks.expect_everywhere("text", values)
+
+
+@check
+def a_follower_without_space_hides_an_erased_record(options):
+    with started(options, 16, 16, 8) as disks:
+        full = disks.nodes[2]
+        disks.client.create("people")
+        write(disks.client, "people", event(b"ada", b"0"), event(b"bob", b"1"))
+        disks.expect_everywhere("people", [b"0", b"1"])
+        disks.client.create("busy")
+        disks.ballast[2].fill()
+        disks.write("busy", 3)
+        answer = erase(disks.client, "people", keys=[b"ada"], allow_incomplete=True)
+        equal(answer.unconfirmed, [full.id])
+        within(LONG, lambda: stored(Client(full), "people") == [(1, b"bob", b"1")], "the follower hides the record")
+        true(full.id in disks.alarms("DISK_FULL"), "the follower has got space")
 
 
 @check

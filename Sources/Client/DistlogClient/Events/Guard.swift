@@ -15,6 +15,13 @@ public struct Guard: Sendable, Equatable {
   private var history: UInt64?
   /// Rises with each erasure in the log.
   var erasures: UInt64 = 0
+  /// As in the message. By it, the guard outlasts erasures of other keys.
+  private var count: Count = Count()
+
+  private struct Count: Equatable {
+    var records: UInt64 = 0
+    var end: UInt64 = 0
+  }
 
   /// Creates a guard from a bare offset.
   public init(keys: [String] = [], tags: [String] = [], unchangedSince offset: UInt64) {
@@ -26,12 +33,15 @@ public struct Guard: Sendable, Equatable {
   init(_ message: LogAPI.Guard) {
     (keys, tags, offset) = (message.keys, message.tags, message.offset)
     (logID, history, erasures) = (message.logID, message.history, message.erasures)
+    count = Count(records: message.records, end: message.countedEnd)
   }
 
   var message: LogAPI.Guard {
     var message: LogAPI.Guard = LogAPI.Guard()
     (message.keys, message.tags, message.offset) = (keys, tags, offset)
     (message.logID, message.history, message.erasures) = (logID, history, erasures)
+    message.records = count.records
+    message.countedEnd = count.end
     return message
   }
 }

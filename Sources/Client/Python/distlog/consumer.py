@@ -43,6 +43,7 @@ class Consumer:
         read: Read = self._read
         if self.keeper and not read.all_partitions:
             read.start, read.log_id = self.keeper.cursor.next_offset, read.log_id or self.keeper.cursor.log_id
+            read.has_loss = self.keeper.cursor.lost > 0
         while True:
             request: Any = None
             has_begun: bool = self.keeper is not None  # the servers have taken the name for one log

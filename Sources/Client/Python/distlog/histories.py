@@ -55,7 +55,9 @@ class HistoryCalls:
             if guard is None:
                 guard = response.guard
             elif not backward:
-                guard.offset = response.guard.offset  # an erasure since the first page makes it stale
+                guard.offset = response.guard.offset  # the number of erasures stays that of the first page
+                if guard.records:
+                    guard.records, guard.counted_end = len(history) + 1, guard.offset
             if response.complete or len(history) == limit:
                 history.guard = guard_of(guard)
                 return history

@@ -100,6 +100,7 @@ class Read:
         self.name = self.cluster.log(self.log)
         self.all_partitions |= bool(self.position) and self.logs is None
         self._resumed: dict[str, Any] = {}  # where partition 0 goes on, after its topic has grown
+        self.has_loss: bool = False  # whether the cursor at `start` has lost records
         self._check_source()
 
     def _check_source(self) -> None:
@@ -177,6 +178,8 @@ class Read:
                 request.ClearField("key_filter")
         elif not isinstance(self.start, int):
             _resume(request, await locate(self.cluster, self.name, self.start, self.log_id))
+        elif self.has_loss:  # an offset would not show that an erasure has removed a change ahead of the cursor
+            request.MergeFrom(_ConsumeRequest(start="START_CURSOR", cursor=self.cursor, consistency=1))
         else:
             request.offset = self.start
             # The id comes from the leader: another server may still have an earlier log of this name.

@@ -20,13 +20,12 @@ FLOOR: int = 11  # a cluster of this level has no server before 2.0
 PROBE: str = "/log.v1.Logs/ListErasures"
 # Only what users ask for belongs here. A field that the library sets by itself must be harmless to ignore.
 # The values are what users call the fields. The batches of a ProduceStream are not checked.
-# A row looks like `"log.v1.LogConfig.index": "indexes"`.
-NEW_FIELDS: dict[str, str] = {}
+NEW_FIELDS: dict[str, str] = {"log.v1.ListErasuresRequest.finished": "a list of finished erasures"}
 
 
 def new_field(message: Any) -> str | None:
     """What users call a new field that is set in this message, or in one inside it."""
-    for field, value in message.ListFields() if NEW_FIELDS else ():
+    for field, value in message.ListFields():
         if title := NEW_FIELDS.get(field.full_name):
             return title
         if field.message_type:

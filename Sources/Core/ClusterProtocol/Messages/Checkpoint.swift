@@ -33,6 +33,7 @@ package struct Checkpoint: TableDrivenMessage {
   package var queues: [QueueChange] = []
   package var doubtedUntil: UInt64 = 0
   package var erasures: Erasures?
+  package var letterRoutes: [LetterRoute] = []
 
   package init() {}
 
@@ -70,6 +71,7 @@ package struct Checkpoint: TableDrivenMessage {
     .messages(33, "queues", \.queues),
     .fixed64(34, "doubted_until", \.doubtedUntil),
     .message(35, "erasures", \.erasures),
+    .messages(36, "letter_routes", \.letterRoutes),
   ]
 
   /// Field number of `logs`.

@@ -18,12 +18,14 @@ package struct CursorState: TableDrivenMessage, Equatable {
   package var topicPartitions: UInt32 = 0
   /// Whether such a commit has created it in another partition. In an entry, set only if it creates the cursor.
   package var isInFurtherPartition: Bool = false
+  /// The `end` of a `MissedChange` that the cursor has yet to pass; 0 if there is none. Not set in an entry.
+  package var missedEnd: UInt64 = 0
 
   package init() {}
 
-  /// Number of records that were deleted before the consumer passed them.
+  /// Number of records that were deleted before the consumer passed them. Missed changes count as one.
   package func lost(before log: Range<UInt64>) -> UInt64 {
-    log.lowerBound - min(nextOffset, log.lowerBound)
+    log.lowerBound - min(nextOffset, log.lowerBound) + (missedEnd > log.lowerBound ? 1 : 0)
   }
 
   package static let descriptorName = "raft.v1.CursorState"
@@ -37,6 +39,7 @@ package struct CursorState: TableDrivenMessage, Equatable {
     .string(7, "creator", \.creator),
     .uint32(8, "topic_partitions", \.topicPartitions),
     .bool(9, "further_partition", \.isInFurtherPartition),
+    .uint64(10, "missed_end", \.missedEnd),
   ]
 }
 

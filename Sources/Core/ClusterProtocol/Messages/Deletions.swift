@@ -14,6 +14,8 @@ package struct Deletions: TableDrivenMessage {
   package var trimEnds: [UInt64] = []
   /// Like `forgotten`, for the source of the group with the `id`.
   package var forgottenOfGroups: [DeletedLog] = []
+  /// Needs feature level 12.
+  package var missed: [MissedChange] = []
 
   package init() {}
 
@@ -25,6 +27,7 @@ package struct Deletions: TableDrivenMessage {
     .packed(4, "successors", \.successors),
     .packed(5, "trim_ends", \.trimEnds),
     .messages(6, "forgotten_of_groups", \.forgottenOfGroups),
+    .messages(7, "missed", \.missed),
   ]
 }
 

@@ -1,6 +1,6 @@
 package import Protobuf
 
-/// An erasure whose bytes may still be somewhere. It has no key or tag. Times are log times, in nanoseconds since 1970.
+/// An erasure that is open or has lately finished. It has no key or tag. Times are log times, in nanoseconds since 1970.
 package struct ErasureState: TableDrivenMessage, Equatable {
   package var id: UInt64 = 0
   /// The name or pattern in the request.
@@ -16,6 +16,12 @@ package struct ErasureState: TableDrivenMessage, Equatable {
   package var sweep: UInt64 = 0
   /// Four numbers for each run of tombstones: the id of the log, the first offset, their count, and their bytes.
   package var tombstones: [UInt64] = []
+  /// The `GroupPosition` after each of those runs. This field and the next two need feature level 12.
+  package var tombstoneEnds: [UInt64] = []
+  /// 0 while it is open.
+  package var finished: UInt64 = 0
+  /// Whether the bucket kept old versions of its objects when the erasure finished.
+  package var leavesVersions: Bool = false
 
   package init() {}
 
@@ -30,6 +36,9 @@ package struct ErasureState: TableDrivenMessage, Equatable {
     .fixed64(7, "deadline", \.deadline),
     .uint64(8, "sweep", \.sweep),
     .packed(9, "tombstones", \.tombstones),
+    .packed(10, "tombstone_ends", \.tombstoneEnds),
+    .fixed64(11, "finished", \.finished),
+    .bool(12, "leaves_versions", \.leavesVersions),
   ]
 }
 
@@ -62,6 +71,8 @@ package struct Erasures: TableDrivenMessage, Equatable {
   package var lastSweep: UInt64 = 0
   /// The id of the last erasure of each history that has had any, ascending.
   package var lastIDs: [UInt64] = []
+  /// The latest ones, in the order in which they have finished. Needs feature level 12.
+  package var finished: [ErasureState] = []
 
   package init() {}
 
@@ -71,6 +82,7 @@ package struct Erasures: TableDrivenMessage, Equatable {
     .messages(2, "sweeps", \.sweeps),
     .uint64(3, "last_sweep", \.lastSweep),
     .packed(4, "last_ids", \.lastIDs),
+    .messages(5, "finished", \.finished),
   ]
 }
 
@@ -84,6 +96,11 @@ package struct ErasureChange: TableDrivenMessage, Equatable {
   package var uploaded: SweepState?
   /// The sweeps up to this entry are finished, and so are their erasures.
   package var finished: UInt64 = 0
+  /// With `finished`, for `ErasureState`. These fields and `missed` need feature level 12.
+  package var finishTime: UInt64 = 0
+  package var leavesVersions: Bool = false
+  /// The changes of keys that the entry removes.
+  package var missed: [MissedChange] = []
 
   package init() {}
 
@@ -93,5 +110,52 @@ package struct ErasureChange: TableDrivenMessage, Equatable {
     .fixed64(2, "sweep_time", \.sweepTime),
     .message(3, "uploaded", \.uploaded),
     .uint64(4, "finished", \.finished),
+    .fixed64(5, "finish_time", \.finishTime),
+    .bool(6, "leaves_versions", \.leavesVersions),
+    .messages(7, "missed", \.missed),
+  ]
+}
+
+/// A record of a compacted log that an erasure has removed although it replaced a key's earlier value. A reader that has seen
+/// that value, and not this record, would keep the value for good. So such a reader is told of a loss.
+package struct MissedChange: TableDrivenMessage, Equatable {
+  package var log: UInt64 = 0
+  /// The offset after the record.
+  package var end: UInt64 = 0
+  /// The `GroupPosition` after the record; 0 if it is unknown.
+  package var position: UInt64 = 0
+  /// The entry from which no reader gets the earlier value. In an entry, 0 stands for that entry.
+  package var since: UInt64 = 0
+  /// The entry that has removed the record. Not set in that entry.
+  package var index: UInt64 = 0
+
+  package init() {}
+
+  package init(of log: UInt64, end: UInt64, position: UInt64) {
+    self.log = log
+    self.end = end
+    self.position = position
+  }
+
+  package static let descriptorName: String = "raft.v1.MissedChange"
+  package static let table: [TableField<Self>] = [
+    .uint64(1, "log", \.log),
+    .uint64(2, "end", \.end),
+    .uint64(3, "position", \.position),
+    .uint64(4, "since", \.since),
+    .uint64(5, "index", \.index),
+  ]
+}
+
+/// One log of `LetterRoutes` in a checkpoint.
+package struct LetterRoute: TableDrivenMessage, Equatable {
+  package var log: UInt64 = 0
+  package var sources: [String] = []
+
+  package init() {}
+
+  package static let descriptorName: String = "raft.v1.LetterRoute"
+  package static let table: [TableField<Self>] = [
+    .uint64(1, "log", \.log), .strings(2, "sources", \.sources),
   ]
 }

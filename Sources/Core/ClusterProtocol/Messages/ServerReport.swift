@@ -3,7 +3,8 @@ package import Protobuf
 package struct ReportRequest: TableDrivenMessage {
   /// Asks for the revocation lists, unless they have this fingerprint; 0 does not ask.
   package var seenRevocations: UInt64 = 0
-  /// Unless it is 0, the server waits up to a second until its readers see this entry, and reports only `appliedIndex`.
+  /// Unless it is 0, the server waits up to a second until its readers see this entry, and makes sure that they do
+  /// after a restart, too. It reports only `appliedIndex`, which is this entry or 0.
   package var awaitedIndex: UInt64 = 0
 
   package init() {}

@@ -54,6 +54,8 @@ package struct GuardOrigin: TableDrivenMessage, Equatable {
   package var history: UInt64?
   /// As in `LogAPI.Guard`.
   package var erasures: UInt64 = 0
+  /// One more than the number of records that the client has seen of the terms; 0 if that is unknown, or no longer true.
+  package var records: UInt64 = 0
 
   package init() {}
 
@@ -67,5 +69,6 @@ package struct GuardOrigin: TableDrivenMessage, Equatable {
     .uint64(2, "log", \.log),
     .optional(3, "history", \.history),
     .uint64(4, "erasures", \.erasures),
+    .uint64(5, "records", \.records),
   ]
 }

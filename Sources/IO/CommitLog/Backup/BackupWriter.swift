@@ -15,6 +15,8 @@ struct BackupWriter<D: Disk> {
   var pieceBytes = BackupHeader.maxChunkBytes
   /// Whether an object's evicted records are all deleted by entries that the backup has.
   var isGivenUp: (PackObject, EvictedEnd) -> Bool = { _, _ in false }
+  /// If set, the records that precede the frames are only those that are live here.
+  var live: LiveLogs?
 
   private enum Phase { case header, frames, over }
 
@@ -137,7 +139,11 @@ struct BackupWriter<D: Disk> {
     while header.hasPacks, packed < header.firstIndex, chunks.isEmpty {
       let pieces: Pieces
       do throws(CommitLogError) {
-        pieces = try packs.read(packed...header.firstIndex - 1) { _ in true }
+        let rest: ClosedRange<UInt64> = packed...header.firstIndex - 1
+        pieces =
+          if let live { try packs.read(rest, keeping: live) } else {
+            try packs.read(rest) { _ in true }
+          }
       } catch {
         guard error.isRemote, packed <= view.lastEvicted,
           let object = view.evicted?.objects.first(where: { $0.indexes.contains(packed) }),
@@ -280,14 +286,15 @@ extension CommitLog {
   ///
   /// - Parameter committedEnd: records below this offset are known to be committed. A backup of a replicated log
   ///   contains only entries that are never replaced (rule 31).
-  /// - Parameter state: see `BackupWriter`, like `isGivenUp`.
+  /// - Parameter state: see `BackupWriter`, like `live` and `isGivenUp`.
   package func backupStream(
-    committedEnd: UInt64, state: [UInt8] = [], stateIndex: UInt64 = 0,
+    committedEnd: UInt64, state: [UInt8] = [], stateIndex: UInt64 = 0, live: LiveLogs? = nil,
     isGivenUp: @escaping (PackObject, EvictedEnd) -> Bool = { _, _ in false }
   ) throws(CommitLogError) -> BackupStream {
     var writer: BackupWriter<LinuxDisk> = try BackupWriter(
       engine, committedEnd: committedEnd, state: state, stateIndex: stateIndex)
     writer.isGivenUp = isGivenUp
+    writer.live = live
     return BackupStream(writer)
   }
 }

@@ -10,10 +10,13 @@ package protocol ObjectStore: Sendable {
   func delete(_ name: String) throws(ObjectStoreError)
   /// Whether the store has proven that it refuses an upload whose bytes differ from their checksum. Can make requests.
   func verifiesUploads() throws(ObjectStoreError) -> Bool
+  /// Whether an answer has shown that the bucket keeps old versions of deleted objects.
+  var keepsVersions: Bool { get }
 }
 
 extension ObjectStore {
   package func verifiesUploads() -> Bool { false }
+  package var keepsVersions: Bool { false }
 
   /// Reads an object, and returns what is wrong with it; nil if nothing. Throws the faults of the store and of the key.
   package func fault(

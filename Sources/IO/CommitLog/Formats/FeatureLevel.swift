@@ -42,4 +42,6 @@ package enum FeatureLevel {
   package static let bucket: UInt32 = 7
   /// The level of all formats that version 2.0 has brought.
   package static let version2: UInt32 = 11
+  /// The level of all formats that version 2.1 has brought.
+  package static let version21: UInt32 = 12
 }

@@ -91,6 +91,8 @@ package struct DeletionVector: Sendable, Equatable {
   /// Number of removed offsets.
   package var count: UInt64 { root?.count ?? 0 }
   package var bytes: UInt64 { root?.bytes ?? 0 }
+  /// The offset after the last removed one; 0 if there is none.
+  package var end: UInt64 { root?.offsets.upperBound ?? 0 }
   package var encodedBytes: Int {
     root.map { RecordFormat.varintSize($0.offsets.lowerBound) + $0.encodedBytes } ?? 0
   }

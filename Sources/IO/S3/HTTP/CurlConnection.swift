@@ -137,6 +137,8 @@ final class CurlConnection: @unchecked Sendable {
       response.body.reserveCapacity(max(0, min(Int(value) ?? 0, Self.maxReservedBytes)))
     case "content-range": response.range = value
     case "etag": response.tag = value
+    case "x-amz-version-id" where value != "null": response.hasVersion = true
+    case "x-amz-delete-marker" where value == "true": response.hasVersion = true
     case "x-amz-bucket-region": response.region = value
     case "date":
       let seconds: Int = curl_getdate(value, nil)

@@ -41,20 +41,28 @@ final class ErasureCoordinator: Coordinator {
     let (id, request): (UInt64, ErasureRequest) = requests.removeFirst()
     var entry: LogChanges = LogChanges()
     var change: ErasureChange = ErasureChange()
+    let hasLevel12: Bool = host.latest.featureLevel >= FeatureLevel.version21
     switch request {
     case .erase(let step):
-      let outcome: ErasureOutcome = erase(step, on: host)
+      let outcome: ErasureOutcome = erase(step, hasLevel12: hasLevel12, on: host)
       return host.answerWhenCommitted([(id, .coordinated(CoordinatorAnswer(outcome)))])
     case .sweep:
       let (erasures, time): (Erasures, UInt64) = (host.latest.erasures, host.logTime)
       guard erasures.isDue(at: time) else { break }
       change.sweepTime = time
-      entry.changes = Self.removals(
+      (entry.changes, change.missed) = Erasures.removals(
         ofTombstones: erasures.open.filter { Erasures.isReady($0, at: time) })
+      if !hasLevel12 { change.missed = [] }
     case .uploaded(let sweep): if host.latest.bucket.isOwned { change.uploaded = sweep }
-    case .finish(let index, let members):
+    case .finish(let index, let members, let leavesVersions):
       // A server that has joined meanwhile may have got the records from one that was not clean yet.
-      if host.latest.members.allSatisfy({ members.contains($0.id) }) { change.finished = index }
+      guard host.latest.members.allSatisfy({ members.contains($0.id) }) else { break }
+      change.finished = index
+      if hasLevel12 {
+        change.finishTime = host.logTime
+        change.leavesVersions = leavesVersions
+      }
+      host.forgetErasedTerms(through: index)
     }
     guard change != ErasureChange() else { return host.emit(.resolved(id: id, .done)) }
     entry.erasure = change
@@ -62,7 +70,9 @@ final class ErasureCoordinator: Coordinator {
     host.answerWhenCommitted([(id, .done)])
   }
 
-  private func erase(_ step: ErasureStep, on host: any CoordinatorHost) -> ErasureOutcome {
+  private func erase(_ step: ErasureStep, hasLevel12: Bool, on host: any CoordinatorHost)
+    -> ErasureOutcome
+  {
     let room: Int = max(0, vectorLimit - host.latest.logs.reservedVectorBytes)
     guard step.growth <= room else {
       host.propose(.logs, LogChanges())
@@ -71,13 +81,15 @@ final class ErasureCoordinator: Coordinator {
     var state: ErasureState = ErasureState()
     (state.log, state.subject, state.time) = (step.log, step.subject, host.logTime)
     state.id = step.id == 0 ? host.latest.histories.number(of: host.latest.tail.nextIndex) : step.id
-    var (removals, ends, compacted): ([LogChange], [UInt64: UInt64], [UInt64]) = ([], [:], [])
+    state.records = step.jobs
+    var removals: [(change: LogChange, terms: ErasedTerms)] = []
+    var (ends, compacted): ([UInt64: UInt64], [UInt64]) = ([:], [])
     let tombstones: GroupOutputs = GroupOutputs()
     for marks in step.marks {
       guard let log = host.latest.logs[id: marks.log] else { continue }
       var removal: LogChange = LogChange(of: log.id)
       (removal.removed, removal.isErasure) = (marks.records.encoded, true)
-      removals.append(removal)
+      removals.append((removal, marks.terms))
       ends[log.id] = log.offsets.upperBound
       state.records += marks.records.count
       guard log.compacts, !log.isClosed, !marks.keys.isEmpty else { continue }
@@ -88,12 +100,16 @@ final class ErasureCoordinator: Coordinator {
     // The keys of the tombstones are in an entry of their own, which comes first. A repeat of the erasure removes them.
     host.proposeEntries { builder in
       var builder: EntryBuilder = builder
+      var end: UInt64 = GroupPosition.of(index: builder.nextIndex)
       for part in builder.append(tombstones: tombstones.requests, to: compacted) {
         state.tombstones += [part.log, part.baseOffset, UInt64(part.recordCount), part.bytes]
+        end += UInt64(part.recordCount)
+        if hasLevel12 { state.tombstoneEnds.append(end) }
       }
       state = erasures.adding(state, isUrgent: step.isUrgent, bucketKeep: keep)
       var change: ErasureChange = ErasureChange()
       change.erasure = state
+      if hasLevel12 { change.missed = step.marks.compactMap(\.missed) }
       builder.append(change, removing: removals)
       return builder.entries
     }
@@ -105,21 +121,5 @@ final class ErasureCoordinator: Coordinator {
     var record: Record = Record(value: [])
     (record.key, record.hasNullValue) = (key, true)
     return record
-  }
-
-  private static func removals(ofTombstones erasures: [ErasureState]) -> [LogChange] {
-    var runs: [UInt64: [DeletionVector.Run]] = [:]
-    let numbers: [UInt64] = erasures.flatMap(\.tombstones)
-    for place in stride(from: 0, to: numbers.count - 3, by: 4) {
-      let offsets: Range<UInt64> = numbers[place + 1]..<numbers[place + 1] + numbers[place + 2]
-      runs[numbers[place], default: []].append(
-        DeletionVector.Run(offsets, bytes: numbers[place + 3]))
-    }
-    return runs.sorted { $0.key < $1.key }.map { (id, own) -> LogChange in
-      var change: LogChange = LogChange(of: id)
-      change.removed =
-        DeletionVector(own.sorted { $0.offsets.lowerBound < $1.offsets.lowerBound }).encoded
-      return change
-    }
   }
 }

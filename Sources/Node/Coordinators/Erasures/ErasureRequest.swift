@@ -1,6 +1,7 @@
 package import ClusterProtocol
 package import CommitLog
 package import Raft
+package import Replication
 
 /// What `ErasureCoordinator` is asked to append.
 package enum ErasureRequest: Sendable {
@@ -9,7 +10,7 @@ package enum ErasureRequest: Sendable {
   case sweep
   case uploaded(SweepState)
   /// These members, and the bucket, are clean of the sweeps up to this entry.
-  case finish(UInt64, members: Set<NodeID>)
+  case finish(UInt64, members: Set<NodeID>, leavesVersions: Bool)
 }
 
 /// As many of an erasure's records as one entry removes.
@@ -19,6 +20,9 @@ package struct ErasureStep: Sendable {
     package let records: DeletionVector
     /// The keys that get a tombstone if the log is compacted.
     package var keys: [[UInt8]]
+    /// Those of `records`, and perhaps of others of the erasure.
+    package var terms: ErasedTerms = ErasedTerms(isKnown: false)
+    package var missed: MissedChange?
 
     package init(log: UInt64, _ records: DeletionVector, keys: [[UInt8]] = []) {
       (self.log, self.records, self.keys) = (log, records, keys)
@@ -34,8 +38,9 @@ package struct ErasureStep: Sendable {
   package let log: String
   package let subject: String
   package let isUrgent: Bool
-  /// For different logs.
   package var marks: [Marks] = []
+  /// How many jobs the erasure has purged from queues since its last step.
+  package var jobs: UInt64 = 0
   /// By how many bytes this step and the later ones make the deletion vectors grow.
   package var growth: Int = 0
 

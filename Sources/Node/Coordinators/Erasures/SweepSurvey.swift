@@ -19,6 +19,9 @@ package struct SweepSurvey: Sendable {
     (self.servers, self.bucket) = (servers, bucket)
   }
 
+  /// Whether the bucket keeps old versions of the objects that a sweep replaces.
+  package var leavesVersions: Bool { bucket?.keepsVersions == true }
+
   /// What the leader has to append for the open sweeps; nil if nothing.
   package func request(for erasures: Erasures) -> ErasureRequest? {
     if let clean = bucket?.clean,
@@ -27,7 +30,8 @@ package struct SweepSurvey: Sendable {
       return .uploaded(clean)
     }
     guard let last = erasures.sweeps.last(where: { holders(of: $0).isEmpty }) else { return nil }
-    return .finish(last.index, members: Set(servers.map(\.member.id)))
+    return .finish(
+      last.index, members: Set(servers.map(\.member.id)), leavesVersions: leavesVersions)
   }
 
   /// Where an erasure's bytes may still be. The bucket has no name.

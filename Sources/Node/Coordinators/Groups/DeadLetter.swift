@@ -38,6 +38,14 @@ package struct DeadLetter: Sendable {
     return letter
   }
 
+  /// The record that a letter is a copy of, and then that record's own origin if it is a letter too. Empty for other records.
+  package static func origins(of letter: Record) -> [(log: String, offset: UInt64)] {
+    guard let last = original(of: letter) else { return [] }
+    return ([last] + [original(of: last.record)].compactMap { $0 }).map {
+      ($0.log, $0.record.offset)
+    }
+  }
+
   /// Undoes `stored`. Nil if the record lacks the headers.
   package static func original(of letter: Record) -> (log: String, record: Record)? {
     let added: ArraySlice<Record.Header> = letter.headers.suffix(names.count)

@@ -33,7 +33,9 @@ enum UnencodedTerms {
       return [.permissionDenied, .invalidArgument].contains(status.code)
         ? nil : OperationError(status)
     case .success(let response):
-      guard (try? EraseResponse(serialized: response))?.records ?? 0 > 0 else { return nil }
+      guard let found = try? EraseResponse(serialized: response),
+        found.records > 0 || found.matches.contains(where: { $0 > 0 })
+      else { return nil }
       return .badRequest(
         "records have one of these strings as their key or tag, but here they must be base64: encode them. Nothing was erased"
       )

@@ -76,12 +76,16 @@ function planErasure(log, { by, term, sweep }) {
   if (!term) throw refusal(`enter a ${by}`);
   const request = { log, [`${by}s`]: [base64(term)], now: !!sweep };
   async function preview() {
-    const { records = 0 } = await call("Logs/Erase", { ...request, dryRun: true });
-    return { text: +records ? `This erases ${plural(+records, "record")} for good.` : `No record has this ${by}. Check its spelling.`, isLoss: true };
+    const { records = 0, logs = [], advice } = await call("Logs/Erase", { ...request, dryRun: true });
+    const places = logs.some(({ name }) => topicOf(name) !== log) ? ` of ${logs.map(({ name }) => name).join(", ")}` : "";
+    const text = +records || advice ? `This erases ${plural(+records, "record")}${places} for good` : `No record has this ${by}. Check its spelling`;
+    return { text: `${text}${advice ? `, but ${advice.join("; and ")}` : ""}.`, isLoss: true };
   }
   async function run() {
-    const { records = 0, erasure, unconfirmed } = await call("Logs/Erase", request);
-    const done = `${plural(+records, "record")} erased. Erasure ${erasure.id} removes the bytes by ${timeText(erasure.deadlineUnixNano)}.`;
+    const { records = 0, erasure, advice, unconfirmed } = await call("Logs/Erase", { ...request, allowIncomplete: true });
+    const sweep = `Erasure ${erasure.id} removes the bytes by ${timeText(erasure.deadlineUnixNano)}${erasure.remains ? `, but ${erasure.remains}` : ""}.`;
+    const done = `${plural(+records, "record")} erased. ${sweep}`;
+    if (advice) throw Object.assign(refusal(`the erasure is complete where it can be, but ${advice.join("; and ")}`), { done });
     if (unconfirmed) throw Object.assign(refusal(`${unconfirmed.join(", ")} may serve them until catching up`), { done });
     return done;
   }
@@ -98,7 +102,7 @@ export async function eraseRecords(log) {
   if (error) notes.push(`Open erasures are unknown: ${error.message}.`);
   act({
     title: `Erase from ${log}`, verb: "Erase", needs: [["truncate", log]],
-    about: ["No reader gets these records again. Backup files keep them.", ...notes].join(" "),
+    about: ["No reader gets these records or their dead letters again. Earlier backup files keep them.", ...notes].join(" "),
     fields: [
       { name: "by", label: "Records with this", choices: [["key", "key"], ["tag", "tag"]] }, { name: "term", label: "Key or tag" },
       { name: "sweep", label: "Sweep their bytes", choices: [["", "in 7 days"], ["now", "at once"]] },

@@ -25,7 +25,7 @@ export function showTitle(log, view, isQueue = log === lastQueue) {
   $("latest").hidden = $("history").hidden = isQueue;
   const write = { text: isQueue ? "Add a job" : "Write a record", action: () => writeRecord(log, isQueue) };
   const erase = log === "default" ? [] : [{ text: "Erase", action: () => eraseRecords(topicOf(log)) }];
-  putAll($("actions"), isQueue ? [write] : [{ text: "Change retention", action: () => changeRetention(topicOf(log)) }, write, ...erase]);
+  putAll($("actions"), isQueue ? [write, ...erase] : [{ text: "Change retention", action: () => changeRetention(topicOf(log)) }, write, ...erase]);
 }
 
 function showContents(log) {

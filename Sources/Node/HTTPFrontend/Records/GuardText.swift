@@ -7,7 +7,12 @@ import Protobuf
 enum GuardText {
   static let header: String = "distlog-guard"
 
-  static func text(of seen: Guard) -> String { PositionText.text(of: seen.serialized()) }
+  static func text(of seen: Guard) -> String {
+    var start: Guard = seen
+    var end: Guard = Guard()
+    swap(&start.erasures, &end.erasures)
+    return PositionText.text(of: start.serialized() + end.serialized())
+  }
 
   /// The guards of a write: those of histories, and one for the written keys if the query has `unchangedSince`.
   static func guards(of request: HTTPRequest) throws(OperationError) -> [Guard] {
@@ -26,7 +31,7 @@ enum GuardText {
     return guards
   }
 
-  /// The count of erasures is the last field, so a text that was cut short lacks it.
+  /// `text` puts the count of erasures last, so a text that was cut short lacks it.
   private static func parse(_ text: String) throws(OperationError) -> Guard {
     guard let bytes = try? PositionText.bytes(of: text), let seen = try? Guard(serialized: bytes),
       seen.history != nil, seen.erasures != 0, !seen.keys.isEmpty || !seen.tags.isEmpty

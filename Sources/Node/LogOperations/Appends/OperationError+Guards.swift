@@ -23,7 +23,7 @@ extension OperationError {
         stale: "recreated", why, "it is from another log, or one that was deleted and created again"
       )
     case .removed: self.init(stale: "removed", why, "records after its offset were removed")
-    case .erased: self.init(stale: "erased", why, "records of the log were erased")
+    case .erased: self.init(stale: "erased", why, "records that it may cover were erased")
     case .beyondEnd:
       let ends: ArraySlice<UInt64> = why.numbers.dropFirst()
       self = .offsetOutOfRange(offset: why.number, available: (ends.min() ?? 0)..<(ends.max() ?? 0))

@@ -39,8 +39,10 @@ extension WriteCheck {
       }
       count += terms.terms.count
       guard count <= TermSet.maxCount else { throw Self.tooManyTerms }
-      let origin: GuardOrigin = GuardOrigin(
+      var origin: GuardOrigin = GuardOrigin(
         offset: given.offset, log: given.logID, history: given.history, erasures: given.erasures)
+      // A client may have moved the offset of a history's first page to its last.
+      if given.countedEnd == given.offset { origin.records = given.records }
       checked.append(WriteCheck.Guard(terms, origin))
     }
     self.init(checked)

@@ -15,6 +15,8 @@ package struct ChangeReports: Sendable {
   private static let doubtful: [ErrorReason?] = [
     .changeOutcomeUnknown, .deadlineExceeded, .bucketFailed,
   ]
+  /// Those that always follow one.
+  private static let partial: [ErrorReason?] = [.erasureIncomplete, .unconfirmed]
 
   let report: @Sendable (Entry) -> Void
 
@@ -23,11 +25,14 @@ package struct ChangeReports: Sendable {
     _ changes: [AdministrativeChange], by subject: String, at peer: String, failure: OperationError?
   ) {
     guard !changes.isEmpty else { return }
-    if let failure, failure.isNotWritten, !Self.doubtful.contains(ErrorReason(failure.reason)) {
+    let isCertain: Bool = failure.map { Self.partial.contains(ErrorReason($0.reason)) } ?? true
+    if let failure, !isCertain, failure.isNotWritten,
+      !Self.doubtful.contains(ErrorReason(failure.reason))
+    {
       return
     }
     for change in changes {
-      report(Entry(change: change, subject: subject, peer: peer, isCertain: failure == nil))
+      report(Entry(change: change, subject: subject, peer: peer, isCertain: isCertain))
     }
   }
 

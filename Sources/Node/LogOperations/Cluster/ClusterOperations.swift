@@ -10,10 +10,12 @@ package protocol ClusterOperations: Sendable {
   func verifyBucket(_ request: VerifyBucketRequest) async throws(OperationError)
     -> VerifyBucketResponse
 
-  /// The members whose readers do not see this entry within a few seconds, by name.
+  /// The members whose readers do not see this entry within a few seconds, or might not after a restart, by name.
   func servers(behind index: UInt64) async -> [String]
   /// Asks all members how far they have swept. For the leader.
   func sweepSurvey() async -> SweepSurvey
+  /// Whether this server has seen that the bucket keeps old versions of deleted objects.
+  var bucketKeepsVersions: Bool { get }
 
   // The following methods change the cluster. They return nil on success, or else the reason for the failure.
   func add(_ request: AddServerRequest, _ rights: CallRights) async -> OperationError?

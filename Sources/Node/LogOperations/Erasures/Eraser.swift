@@ -1,24 +1,20 @@
 import ClusterProtocol
 import CommitLog
 import Coordinators
-import Indexing
 import LogAPI
 import LogState
 import ReplicaAccess
 import Replication
-import Terms
 
 /// One call of Erase, on the leader.
 ///
 /// A pass searches the logs up to their present ends, and removes what it has found. Records can arrive meanwhile, also
 /// dead letters that are copies of those found. So passes go on until one finds nothing, but in each log only up to where it
 /// ended when a pass had first removed records from it. No record from before that stays, and none after it goes.
+///
+/// What cannot be removed does not keep the rest from going. The call fails for it at the end.
 struct Eraser {
-  /// The records that a pass has found in one log.
-  private struct Finding {
-    let log: NamedLog
-    let search: ErasureSearch
-  }
+  private typealias Step = (marks: [ErasureStep.Marks], growth: Int)
 
   private static let stepBytes: Int = 256 << 10
   /// Less than another server waits for a call that it has forwarded.
@@ -27,31 +23,42 @@ struct Eraser {
 
   private let call: MethodCall
   private let request: EraseRequest
-  private let terms: TermSet
-  private let offsets: [UInt64]
+  private var finder: ErasureFinder
   private var step: ErasureStep
-  /// By the id of the log: up to where it is searched, and up to where it has to be.
-  private var searched: [UInt64: UInt64] = [:]
-  private var ends: [UInt64: UInt64] = [:]
+  /// By the name of the log.
   private var counts: [String: UInt64] = [:]
-  private var response: EraseResponse = EraseResponse()
+  private var erasure: ErasureState?
   private var lastEntry: UInt64 = 0
+  /// How many entries the current pass has appended, and the end of each log at the entry that removed its records.
+  private var pass: (entries: Int, ends: [UInt64: UInt64]) = (0, [:])
+  /// When the wait for transactions ends, once it has begun.
+  private var waitEnd: ContinuousClock.Instant?
 
   private var core: LogServiceCore { call.core }
 
   init(_ request: EraseRequest, _ call: MethodCall) throws(OperationError) {
-    (self.request, self.call) = (request, call)
-    terms = try TermSet(keys: request.keys, tags: request.tags)
-    offsets = Set(request.offsets).sorted()
+    try Self.validate(request)
+    self.request = request
+    self.call = call
+    finder = ErasureFinder(request, call)
     step = ErasureStep(of: request.log, by: call.caller.subject, isUrgent: request.now)
-    guard [!terms.isEmpty, !offsets.isEmpty, request.deleted].count(where: { $0 }) == 1 else {
-      throw .invalid("keys", "give either keys and tags, or offsets, or `deleted`")
+  }
+
+  private static func validate(_ request: EraseRequest) throws(OperationError) {
+    if let ambiguity = request.ambiguity { throw .invalid("tags", ambiguity) }
+    let (field, terms): (String, [[UInt8]]) =
+      request.tags.isEmpty ? ("keys", request.keys) : ("tags", request.tags)
+    guard !terms.contains([]) else { throw .invalid(field, "none of them may be empty") }
+    guard terms.count <= EraseRequest.maxTerms else {
+      throw .invalid(field, "\(terms.count) are too many: the limit is \(EraseRequest.maxTerms)")
     }
+    guard [!terms.isEmpty, !request.offsets.isEmpty, request.deleted].count(where: { $0 }) == 1
+    else { throw .invalid("keys", "give either keys, or tags, or offsets, or `deleted`") }
     guard request.log.isEmpty == request.deleted else {
       throw .invalid(
         "log", request.deleted ? "`deleted` concerns all logs: name none" : "name a log")
     }
-    guard offsets.isEmpty || !request.log.hasSuffix("*") else {
+    guard request.offsets.isEmpty || !request.log.hasSuffix("*") else {
       throw .invalid("offsets", "offsets differ between logs: name one, not a pattern")
     }
   }
@@ -59,109 +66,141 @@ struct Eraser {
   mutating func run() async throws(OperationError) -> EraseResponse {
     try call.requireLeader()
     guard await core.runner.linearizableEnd() != nil else { throw OperationError(.noLeader) }
-    if !offsets.isEmpty { try await checkOffsets() }
-    var found: [Finding] = try await search()
+    var response: EraseResponse = EraseResponse()
+    var found: [ErasureFinding] = try await finder.find()
     if request.dryRun {
-      _ = steps(for: found)
+      for finding in found { counts[finding.target.shownName] = finding.count }
     } else {
       repeat {
-        for finding in found { try await awaitTransactions(of: finding) }
-        try await remove(found)
-        found = try await search()
+        try await makePass(over: found)
+        found = try await finder.find()
       } while !found.isEmpty
       response.unconfirmed = await core.cluster.servers(behind: lastEntry)
     }
-    response.logs = counts.sorted { $0.key < $1.key }.map {
+    if var state = erasure {
+      state.leavesVersions = core.cluster.bucketKeepsVersions
+      response.erasure = ErasureInfo(state)
+    }
+    response.logs = counts.filter { $0.value > 0 }.sorted { $0.key < $1.key }.map {
       ErasedLog(name: $0.key, records: $0.value)
     }
     response.records = counts.values.reduce(0, +)
+    response.matches = finder.matches
+    response.skipped = finder.remains.logs
+    response.advice = finder.remains.advice
+    if !request.allowsIncomplete, let failure = response.failure { throw .reported(failure) }
     return response
   }
 
-  private func checkOffsets() async throws(OperationError) {
-    let scope: ErasureScope = try ErasureScope(request.log, in: core.runner.logs, for: call.caller)
-    try await core.requirePartition(named: request.log)
-    guard let available = scope.logs.first?.offsets, let last = offsets.last,
-      last >= available.upperBound
-    else { return }
-    throw .offsetOutOfRange(offset: last, available: available)
-  }
-
-  // MARK: Searching
-
-  private mutating func search() async throws(OperationError) -> [Finding] {
-    guard !request.deleted else { return [] }
-    let scope: ErasureScope = try ErasureScope(request.log, in: core.runner.logs, for: call.caller)
-    response.skipped = scope.skipped
-    var found: [Finding] = []
-    for log in scope.logs {
-      let (start, end): (UInt64, UInt64) = (
-        searched[log.id] ?? 0, ends[log.id] ?? log.offsets.upperBound
-      )
-      guard start < end else { continue }
-      searched[log.id] = end
-      let search: ErasureSearch = try await search(start..<end, of: log)
-      if !search.chunks.isEmpty { found.append(Finding(log: log, search: search)) }
+  private mutating func makePass(over found: [ErasureFinding]) async throws(OperationError) {
+    pass = (0, [:])
+    var (free, held): ([ErasureFinding], [ErasureFinding]) = ([], [])
+    for finding in found {
+      if holdingEnd(of: finding) == nil { free.append(finding) } else { held.append(finding) }
     }
-    return found
-  }
-
-  private func search(_ range: Range<UInt64>, of log: NamedLog) async throws(OperationError)
-    -> ErasureSearch
-  {
-    var search: ErasureSearch = ErasureSearch(
-      terms, or: offsets, in: range, usesIndex: log.isIndexed)
-    while !search.isFinished, case let state = core.runner.logs,
-      let current = state.named[id: log.id]
-    {
-      guard !Task.isCancelled else { throw .deadlineExceeded }
-      let applied: AppliedLog = AppliedLog(
-        current, history: state.histories.current, entry: state.index)
-      search = await core.scans.run(for: call.caller.subject) { [search, core] attempt in
-        search.next(in: applied, core.indexes, attempt)
-      }
-      guard let failure = search.failure else { continue }
-      // Retention may have overtaken the step.
-      guard core.runner.log(id: log.id)?.offsets.lowerBound ?? .max > current.offsets.lowerBound
-      else {
-        throw core.failure(of: failure)
-      }
+    if !free.isEmpty || held.isEmpty { try await remove(free) }
+    if !held.isEmpty { try await remove(await awaitTransactions(of: held)) }
+    // The records of a later entry may have got dead letters in the log of an earlier one. Tombstones must not be found.
+    for log in found.compactMap({ core.runner.log(id: $0.target.id) })
+    where finder.ends[log.id] == nil {
+      let isLate: Bool = log.isQueue || pass.entries > 1 && !log.compacts
+      finder.ends[log.id] = (isLate ? nil : pass.ends[log.id]) ?? log.offsets.upperBound
     }
-    return search
   }
 
-  private func awaitTransactions(of finding: Finding) async throws(OperationError) {
-    let end: ContinuousClock.Instant = .now + Self.longestWait
-    while case let logs = core.runner.logs.named, let log = logs[id: finding.log.id],
-      log.stableEnd < log.offsets.upperBound, case let open = logs.openRecords(in: log.id),
-      finding.search.chunks.contains(where: { chunk in
+  // MARK: Transactions
+
+  /// The log's stable end, if some of the records cannot go before a transaction has ended. A queue takes no job after that end.
+  private func holdingEnd(of finding: ErasureFinding) -> UInt64? {
+    let logs: LogTable = core.runner.logs.named
+    guard let log = logs[id: finding.target.id], log.stableEnd < finding.end else { return nil }
+    let open: DeletionVector = logs.openRecords(in: log.id)
+    let isHeld: Bool =
+      log.isQueue
+      || finding.chunks.contains { chunk in
         chunk.runs(from: log.stableEnd).contains { open.overlaps($0.offsets) }
-      })
-    {
-      guard .now < end, (try? await Task.sleep(for: Self.pollInterval)) != nil else {
-        throw OperationError(
-          reason: .transactionOpen,
-          "a record to erase from the log \"\(log.name)\" is in an open transaction: try again when it has ended",
-          metadata: [
-            ("log", log.name), ("transaction", logs.transaction(holding: log.id)?.id ?? ""),
-          ])
       }
+    return isHeld ? log.stableEnd : nil
+  }
+
+  /// Returns the findings without what is still held back when the wait ends.
+  private mutating func awaitTransactions(of held: [ErasureFinding]) async -> [ErasureFinding] {
+    let end: ContinuousClock.Instant = waitEnd ?? .now + Self.longestWait
+    waitEnd = end
+    while held.contains(where: { holdingEnd(of: $0) != nil }), .now < end,
+      (try? await Task.sleep(for: Self.pollInterval)) != nil
+    {}
+    return held.map { (finding) -> ErasureFinding in
+      guard let stableEnd = holdingEnd(of: finding) else { return finding }
+      finder.remains.leave(
+        finding, heldBy: core.runner.logs.named.transaction(holding: finding.target.id)?.id)
+      var stable: ErasureFinding = finding
+      stable.drop(from: stableEnd)
+      return stable
     }
   }
 
   // MARK: Removing
 
+  /// Jobs go first, because the sweep concerns what is removed before the erasure's last entry.
+  private mutating func remove(_ found: [ErasureFinding]) async throws(OperationError) {
+    for finding in found where !finding.jobs.isEmpty { try await purge(finding) }
+    let steps: [Step] = steps(for: found)
+    step.growth = steps.reduce(0) { $0 + $1.growth }
+    for (marks, growth) in steps {
+      step.marks = marks
+      let outcome: CommandOutcome = await core.runner.request(
+        .coordinated(ErasureRequest.erase(step)), by: call.rights)
+      switch outcome.answer(as: ErasureOutcome.self) {
+      case .erased(let state, let entry, let ends)?:
+        erasure = state
+        lastEntry = entry
+        pass.entries += 1
+        pass.ends.merge(ends) { $1 }
+        step.id = state.id
+        step.jobs = 0
+        step.growth -= growth
+      case .tooLarge(let room, let limit)?:
+        throw OperationError(
+          reason: .erasureTooLarge,
+          "marking these records takes \(step.growth) bytes, but limits.deletionVectorBytes (\(limit)) leaves \(room): "
+            + (step.id == 0 && step.jobs == 0 ? "nothing was erased" : "only some were erased"),
+          metadata: [("limit", "\(limit)")])
+      case nil: throw OperationError(core.runner.failure(of: outcome) ?? .noLeader)
+      }
+    }
+  }
+
+  private mutating func purge(_ finding: ErasureFinding) async throws(OperationError) {
+    guard let log = core.runner.log(id: finding.target.id) else { return }
+    let queue: QueueHandle = QueueHandle(log, core, rights: call.rights)
+    for start in stride(from: 0, to: finding.jobs.count, by: QueueRequest.maxChosen) {
+      let change: JobChangeStep = JobChangeStep(
+        .purge(.all, end: finding.end), Array(finding.jobs[start...].prefix(QueueRequest.maxChosen))
+      )
+      guard case .changed(let jobs) = try await queue.submit(.change(change)) else {
+        throw .notReady
+      }
+      counts[finding.target.shownName, default: 0] += UInt64(jobs)
+      step.jobs += UInt64(jobs)
+    }
+  }
+
   /// Divides the records among entries, and counts those that nothing else has removed meanwhile.
-  private mutating func steps(for found: [Finding]) -> [(marks: [ErasureStep.Marks], growth: Int)] {
-    var (steps, bytes): ([(marks: [ErasureStep.Marks], growth: Int)], Int) = ([([], 0)], 0)
+  private mutating func steps(for found: [ErasureFinding]) -> [Step] {
+    var (steps, bytes): ([Step], Int) = ([([], 0)], 0)
     for finding in found {
-      guard var log = core.runner.log(id: finding.log.id) else { continue }
-      let chunks: [DeletionVector] = finding.search.chunks
+      guard var log = core.runner.log(id: finding.target.id), !log.isQueue else { continue }
+      let chunks: [DeletionVector] = finding.chunks
       for (place, chunk) in chunks.enumerated() {
         var marks: ErasureStep.Marks = ErasureStep.Marks(log: log.id, chunk)
+        marks.terms = finding.terms
         // A log gets its tombstones once, after the last record that has to go.
-        if place == chunks.count - 1, log.compacts, ends[log.id] == nil {
-          marks.keys = terms[.key].filter(finding.search.keys.contains)
+        if place == chunks.count - 1 {
+          marks.missed = finding.missed
+          if finder.ends[log.id] == nil, !request.keys.isEmpty {
+            marks.keys = finding.lastOfKeys.sorted { $0.value < $1.value }.map(\.key)
+          }
         }
         if place > 0 || bytes > 0 && bytes + marks.bytes > Self.stepBytes {
           steps.append(([], 0))
@@ -169,42 +208,12 @@ struct Eraser {
         }
         let before: DeletionVector = log.removed
         log.remove(chunk)
-        counts[LogName.explicit(log.name, among: log.partitions), default: 0] +=
-          log.removed.count - before.count
+        counts[finding.target.shownName, default: 0] += log.removed.count - before.count
         steps[steps.count - 1].marks.append(marks)
         steps[steps.count - 1].growth += log.removed.encodedBytes - before.encodedBytes
         bytes += marks.bytes
       }
     }
     return steps
-  }
-
-  private mutating func remove(_ found: [Finding]) async throws(OperationError) {
-    let steps: [(marks: [ErasureStep.Marks], growth: Int)] = steps(for: found)
-    var reached: [UInt64: UInt64] = [:]
-    step.growth = steps.reduce(0) { $0 + $1.growth }
-    for (marks, growth) in steps {
-      step.marks = marks
-      let outcome: CommandOutcome = await core.runner.request(
-        .coordinated(ErasureRequest.erase(step)), by: call.rights)
-      switch outcome.answer(as: ErasureOutcome.self) {
-      case .erased(let erasure, let entry, let logEnds)?:
-        (step.id, lastEntry, response.erasure) = (erasure.id, entry, ErasureInfo(erasure))
-        reached.merge(logEnds) { $1 }
-        step.growth -= growth
-      case .tooLarge(let room, let limit)?:
-        throw OperationError(
-          reason: .erasureTooLarge,
-          "marking these records takes \(step.growth) bytes, but limits.deletionVectorBytes (\(limit)) leaves \(room): "
-            + (step.id == 0 ? "nothing was erased" : "only some were erased"),
-          metadata: [("limit", "\(limit)")])
-      case nil: throw OperationError(core.runner.failure(of: outcome) ?? .noLeader)
-      }
-    }
-    // The records of a later step may have got dead letters in the log of an earlier one. Tombstones must not be found.
-    for finding in found where steps.count > 1 && !finding.log.compacts {
-      reached[finding.log.id] = core.runner.log(id: finding.log.id)?.offsets.upperBound
-    }
-    ends.merge(reached) { first, _ in first }
   }
 }

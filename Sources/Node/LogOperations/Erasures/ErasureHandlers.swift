@@ -41,14 +41,19 @@ extension MethodCall {
         ($0.erasures, $0.erasures.hasHad(request.id, $0.histories))
       })
     else { throw .noLeaderToAsk }
+    if request.finished {
+      try await core.requireLevel(FeatureLevel.version21, for: "a list of finished erasures")
+    }
     let seesAll: Bool = caller.permits("cluster.read", LogName.default)
-    let wanted: [ErasureState] = erasures.open.filter {
-      $0.id > request.after && (request.id == 0 || $0.id == request.id)
+    func isWanted(_ erasure: ErasureState) -> Bool {
+      erasure.id > request.after && (request.id == 0 || erasure.id == request.id)
     }
-    let shown: [ErasureState] = wanted.filter {
-      seesAll || $0.subject == caller.subject
-        || !$0.log.isEmpty && caller.permits("truncate", LogName.meant(by: $0.log))
+    func isVisible(_ erasure: ErasureState) -> Bool {
+      seesAll || erasure.subject == caller.subject
+        || !erasure.log.isEmpty && caller.permits("truncate", LogName.meant(by: erasure.log))
     }
+    let wanted: [ErasureState] = erasures.open.filter(isWanted)
+    var shown: [ErasureState] = wanted.filter(isVisible)
     // To a client that waits for this erasure, its absence would say that it is finished.
     guard request.id == 0 || shown.count == wanted.count else {
       throw .aclDenied(subject: caller.subject, action: "cluster.read", object: LogName.default)
@@ -58,12 +63,21 @@ extension MethodCall {
         "this cluster has had no erasure \(request.id), or a restore or a recovery has undone it: erase the records again"
       )
     }
+    let finished: [ErasureState] = erasures.finished.filter { isWanted($0) && isVisible($0) }
+    let survey: SweepSurvey? = shown.isEmpty ? nil : await core.cluster.sweepSurvey()
+    let keepsVersions: Bool = core.cluster.bucketKeepsVersions
+    for place in shown.indices { shown[place].leavesVersions = keepsVersions }
     var response: ListErasuresResponse = ListErasuresResponse()
-    guard !shown.isEmpty else { return response }
-    let survey: SweepSurvey = await core.cluster.sweepSurvey()
+    // The erasure that a client waits for may have finished without a trace.
+    let isForgotten: Bool = request.id != 0 && finished.isEmpty
+    if (shown + finished).contains(where: \.leavesVersions) || isForgotten && keepsVersions {
+      response.remains = ErasureInfo.oldVersions
+    }
+    if request.finished { shown = (shown + finished).sorted { $0.id < $1.id } }
     response.more = shown.count > Self.erasuresInPage
     response.erasures = shown.prefix(Self.erasuresInPage).map { (erasure) -> ErasureInfo in
       var info: ErasureInfo = ErasureInfo(erasure)
+      guard erasure.finished == 0, let survey else { return info }
       info.pending = survey.holders(of: erasure, among: erasures).map {
         ErasureHolder(server: $0.server, detail: $0.detail)
       }
@@ -74,11 +88,17 @@ extension MethodCall {
 }
 
 extension ErasureInfo {
+  static let oldVersions: String =
+    "the bucket keeps old versions of its objects, until a lifecycle rule with NoncurrentVersionExpiration removes them"
+
   init(_ erasure: ErasureState) {
     self.init()
     (id, log, subject, records) = (erasure.id, erasure.log, erasure.subject, erasure.records)
     (erasedUnixNano, sweepUnixNano) = (erasure.time, erasure.due)
-    (deadlineUnixNano, isSweeping) = (erasure.deadline, erasure.sweep > 0)
+    deadlineUnixNano = erasure.deadline
+    finishedUnixNano = erasure.finished
+    isSweeping = erasure.sweep > 0 && erasure.finished == 0
+    if erasure.leavesVersions { remains = Self.oldVersions }
   }
 }
 
@@ -107,7 +127,8 @@ extension LogServiceCore {
     if !erasures.sweeps.isEmpty, let request = await cluster.sweepSurvey().request(for: erasures) {
       _ = await runner.request(.coordinated(request), by: nil)
       if let left: Set<UInt64> = await runner.readState({ Set($0.erasures.open.map(\.id)) }) {
-        for erasure in erasures.open where !left.contains(erasure.id) {
+        for var erasure in erasures.open where !left.contains(erasure.id) {
+          erasure.leavesVersions = cluster.bucketKeepsVersions
           onFinish(ErasureInfo(erasure))
         }
       }

@@ -1,54 +1,112 @@
+import Indexing
 import LogAPI
 import LogState
 import ReplicaAccess
 
-/// The logs that the name or pattern of an erasure stands for, as of one entry.
+/// The logs that an erasure has to search, as of one entry: those that its name or pattern stands for, and those that may have
+/// their dead letters, or letters of those letters.
 struct ErasureScope {
-  private(set) var logs: [NamedLog] = []
-  /// Those that match a pattern and have records, but that no erasure changes.
-  private(set) var skipped: [String] = []
+  struct Target {
+    let name: String
+    let applied: AppliedLog
+    /// Nil for the default log.
+    let log: NamedLog?
+    /// If false, the request does not name the log, and only letters go.
+    let isNamed: Bool
+    /// Whether the caller may truncate it.
+    let isPermitted: Bool
 
-  /// Throws unless the caller may truncate them all: an erasure that left some out would look complete.
-  init(_ name: String, in state: CommittedLogs, for caller: Requester) throws(OperationError) {
-    func require(_ log: String) throws(OperationError) {
-      guard !caller.permits("truncate", log) else { return }
-      throw .aclDenied(subject: caller.subject, action: "truncate", object: name)
+    var id: UInt64 { applied.id }
+    /// The name by which a client can use its offsets.
+    var shownName: String { LogName.explicit(name, among: log?.partitions ?? 0) }
+  }
+
+  /// Each log comes after one whose letters it may have.
+  private(set) var targets: [Target] = []
+  /// By the name of a target: the ids of the logs that may have its letters.
+  private(set) var letterLogs: [String: [UInt64]] = [:]
+  /// Those that the request names and that have records, but which the caller may not truncate. They are not searched, because
+  /// the result would tell whose records they have.
+  private(set) var denied: [String] = []
+  /// The names of the logs that may have letters.
+  private var holders: Set<String> = []
+  /// The name or prefix in the request.
+  private let pattern: String
+
+  init(_ pattern: String, in state: CommittedLogs, _ routes: LetterRoutes, for caller: Requester)
+    throws(OperationError)
+  {
+    self.pattern = pattern
+    func target(_ id: UInt64, isNamed: Bool) -> Target? {
+      guard let applied = state.applied(id) else { return nil }
+      let log: NamedLog? = state.named[id: id]
+      let name: String = log?.name ?? LogName.default
+      return Target(
+        name: name, applied: applied, log: log, isNamed: isNamed,
+        isPermitted: caller.permits("truncate", name))
     }
-    guard name.hasSuffix("*") else {
-      let stored: String = LogName.meant(by: name)
-      try require(stored)
-      guard !LogName.isDefault(stored) else {
-        throw .permanentLog(
-          field: "log", cannot: "lose single records; truncate it, and run `erase --deleted`")
-      }
-      guard let log = state.named[stored] else { throw .noSuchLog(name) }
-      guard !log.isQueue else {
-        throw OperationError(
-          reason: .isAQueue,
-          "\"\(name)\" is a queue: remove jobs with `distlog-client queue cancel`, and then their bytes with `erase --deleted`",
-          metadata: [("log", name)])
-      }
-      logs = LogName.isPlain(name) ? state.named.partitions(of: log) : [log]
-      for partition in logs { try require(partition.name) }
-      return
+    let named: [Target] = Self.ids(of: pattern, in: state).compactMap { target($0, isNamed: true) }
+    targets = named.filter(\.isPermitted)
+    denied = named.filter {
+      !$0.isPermitted && $0.log?.records ?? UInt64($0.applied.offsets.count) > 0
     }
-    let prefix: String = String(name.dropLast())
-    guard LogName.isLogPrefix(prefix) else { throw .noSuchLog(name) }
-    let hasDefault: Bool =
-      LogName.default.hasPrefix(prefix) && caller.permits("truncate", LogName.default)
-    if hasDefault, state.defaultStart < state.defaultEnd { skipped.append(LogName.default) }
-    var matching: [NamedLog] = []
+    .map(\.name)
+    // The letters of a deleted log outlast it.
+    let hasDeleted: Bool = state.deletions.names.contains {
+      isNamed($0) && caller.permits("truncate", $0) && !routes.logs(withLettersOf: $0).isEmpty
+    }
+    guard !targets.isEmpty || hasDeleted else {
+      guard named.isEmpty,
+        pattern.hasSuffix("*") || caller.permits("truncate", LogName.meant(by: pattern))
+      else { throw .aclDenied(subject: caller.subject, action: "truncate", object: pattern) }
+      // A typing error would look like success.
+      guard pattern.hasSuffix("*") else { throw .noSuchLog(pattern) }
+      throw OperationError(
+        reason: .logNotFound, "no log matches \"\(pattern)\"", metadata: [("log", pattern)])
+    }
+    var known: Set<UInt64> = Set(named.map(\.id))
+    var sources: ArraySlice<String> = [pattern]
+    while let source = sources.popFirst() {
+      let ids: [UInt64] = routes.logs(withLettersOf: source)
+      letterLogs[source] = ids
+      for holder in ids.compactMap({ target($0, isNamed: false) })
+      where holders.insert(holder.name).inserted {
+        sources.append(holder.name)
+        if known.insert(holder.id).inserted { targets.append(holder) }
+      }
+    }
+  }
+
+  private static func ids(of pattern: String, in state: CommittedLogs) -> [UInt64] {
+    guard pattern.hasSuffix("*") else {
+      let stored: String = LogName.meant(by: pattern)
+      guard let log = state.named[stored] else { return LogName.isDefault(stored) ? [0] : [] }
+      return (LogName.isPlain(pattern) ? state.named.partitions(of: log) : [log]).map(\.id)
+    }
+    let prefix: String = String(pattern.dropLast())
+    guard LogName.isLogPrefix(prefix) else { return [] }
+    var ids: [UInt64] = LogName.default.hasPrefix(prefix) ? [0] : []
     state.named.forEach(prefix) { log in
-      matching.append(log)
+      ids.append(log.id)
       return true
     }
-    // A typing error would look like success, too.
-    guard hasDefault || !matching.isEmpty else {
-      throw OperationError(
-        reason: .logNotFound, "no log matches \"\(name)\"", metadata: [("log", name)])
-    }
-    for log in matching { try require(log.name) }
-    logs = matching.filter { !$0.isQueue }
-    skipped += matching.filter { $0.isQueue && $0.records > 0 }.map(\.name)
+    return ids
+  }
+
+  func mayHaveLetters(_ target: Target) -> Bool { holders.contains(target.name) }
+
+  /// Whether a record is a letter that may be a copy of a record in the logs that the request names. A letter remembers only two
+  /// logs, so one that has passed more letter logs counts.
+  func mayBeCopy(_ hit: ErasureSearch.Hit) -> Bool {
+    let origins: [(log: String, offset: UInt64)] = hit.origins
+    return origins.contains { isNamed($0.log) && !denied.contains($0.log) }
+      || origins.dropFirst().contains { holders.contains($0.log) }
+  }
+
+  /// Whether the request names a log, which may no longer exist.
+  private func isNamed(_ log: String) -> Bool {
+    if pattern.hasSuffix("*") { return log.hasPrefix(pattern.dropLast()) }
+    return LogName.isPlain(pattern)
+      ? LogName.topic(of: log) == pattern : LogName.canonical(log) == LogName.canonical(pattern)
   }
 }

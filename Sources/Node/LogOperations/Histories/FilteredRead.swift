@@ -20,6 +20,7 @@ final class FilteredRead {
 
   /// How many more records the read may return.
   private(set) var remaining: UInt64
+  private(set) var delivered: UInt64 = 0
   /// Until it is delivered.
   var found: Found?
   private let context: ReadContext
@@ -77,7 +78,10 @@ final class FilteredRead {
     }
   }
 
-  func countDelivered(_ records: Int) { remaining -= UInt64(records) }
+  func countDelivered(_ records: Int) {
+    remaining -= UInt64(records)
+    delivered += UInt64(records)
+  }
 
   private func findStop(
     at time: UInt64, in offsets: Range<UInt64>, of log: LogHandle,

@@ -51,6 +51,7 @@ package struct LogHandle: Sendable {
   package var isStable: Bool { stableEnd == offsets.upperBound }
   package var isQueue: Bool { named?.isQueue ?? false }
   package var isClosed: Bool { named?.isClosed ?? false }
+  var compacts: Bool { named?.compacts ?? false }
   package var isIndexed: Bool { named?.isIndexed ?? false }
   /// Number of partitions, of which this log is one; 0 for a plain log.
   package var partitions: UInt32 { named?.partitions ?? 0 }

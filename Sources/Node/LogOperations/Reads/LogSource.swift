@@ -65,6 +65,9 @@ package final class LogSource: ReadSource {
   /// Whether the last batch was complete.
   package private(set) var hasReportedEnd: Bool = false
   private var followsRetention = false
+  /// Whether the read goes forward from the log's first record.
+  private var isFromStart: Bool = false
+  private var missedChanges: MissedChangeWatch?
   /// Where the reader resumes, until this server has reached that offset.
   private var resumed: HistoryOffset?
   private var histories = Histories()
@@ -106,6 +109,10 @@ package final class LogSource: ReadSource {
       firstStop ?? min(next, end), log.id, histories.current
     )
     seen.erasures = (erasures ?? log.erasures) + 1
+    if isFromStart, let filter {
+      seen.records = filter.delivered + 1
+      seen.countedEnd = seen.offset
+    }
     return seen
   }
   /// Whether the record that comes next is stable.
@@ -282,6 +289,10 @@ package final class LogSource: ReadSource {
     case .time(let time): return findOffset(at: time)
     case .cursor(let name): return findCursor(name)
     }
+    isFromStart = !request.isBackward && (start == .earliest || start == .oldestKept || next == 0)
+    if log.compacts, request.extent == .stream, !request.isBackward {
+      missedChanges = MissedChangeWatch(asOf: core.runner.logs.index, isFresh: isFromStart)
+    }
     followsRetention = start == .oldestKept || start == .earliest && filter != nil
     return .more
   }
@@ -303,11 +314,21 @@ package final class LogSource: ReadSource {
 
   private func findCursor(_ name: String) -> ReadStep {
     context.step { [group = core.runner, id = log.id] in
-      await group.cursor(named: name, of: id)?.nextOffset
-    } then: { [self] offset throws(OperationError) in
+      await group.cursor(named: name, of: id)
+    } then: { [self] cursor throws(OperationError) in
       // By id: the position must not be used in a new log of the same name.
       try refresh()
-      return try begin(at: offset.map { .offset(HistoryOffset($0, history: nil)) } ?? .earliest)
+      guard let cursor else { return try begin(at: .earliest) }
+      let step: ReadStep = try begin(at: .offset(HistoryOffset(cursor.nextOffset, history: nil)))
+      if cursor.missedEnd > next { try miss(changeBefore: cursor.missedEnd) }
+      return step
+    }
+  }
+
+  private func miss(changeBefore end: UInt64) throws(OperationError) {
+    switch request.onLoss {
+    case .fail, .failWith: throw .missedChange(of: log.explicitName, before: end)
+    case .skipToEarliest, .skipToEnd: lost += 1
     }
   }
 
@@ -356,6 +377,9 @@ package final class LogSource: ReadSource {
 
   package func read(_ deliver: (Batch) -> Void) throws(OperationError) -> ReadStep {
     try refresh()
+    if let end = missedChanges?.missedEnd(in: log, from: next, core.runner) {
+      try miss(changeBefore: end)
+    }
     if let filter, let found = filter.found.take() { return try finish(found, filter, deliver) }
     if let stopOffset, next >= stopOffset { return .finished }
     if case let first = log.offsets.lowerBound, next < first {

@@ -32,6 +32,8 @@ struct OrderScan: Sendable {
   var resumed: OrderPosition?
   /// As in `OrderPosition`.
   var cursors: [UInt64: UInt64] = [:]
+  /// For each of those cursors that has one, `CursorState.missedEnd`.
+  var missedEnds: [UInt64: UInt64] = [:]
   /// For a start at the last records that match: those of each partition, the highest offset first.
   var lastMatches: [UInt64: [UInt64]]?
 
@@ -90,14 +92,20 @@ struct OrderScan: Sendable {
     for id in ids {
       first = min(first, try reader.entry(of: id, from: cursors[id] ?? 0, logs) ?? .max)
       let offsets = logs.offsets(of: id)
-      guard let cursor = cursors[id], cursor < offsets.lowerBound else { continue }
-      let (name, start) = (core.log(id: id)?.explicitName ?? "", offsets.lowerBound)
+      guard let cursor = cursors[id], case let start = max(cursor, offsets.lowerBound),
+        case let missedEnd = missedEnds[id] ?? 0,
+        case let lost = start - cursor + (missedEnd > start ? 1 : 0), lost > 0
+      else { continue }
+      let name: String = core.log(id: id)?.explicitName ?? ""
       guard request.skipsLoss else {
-        step.failure = .offsetTruncated(offset: cursor, start: start, of: name)
+        step.failure =
+          cursor < start
+          ? .offsetTruncated(offset: cursor, start: start, of: name)
+          : .missedChange(of: name, before: missedEnd)
         return step
       }
       step.batches.add(
-        OrderBatch(logID: id, offsets: offsets, nextOffset: start, lost: start - cursor), of: name)
+        OrderBatch(logID: id, offsets: offsets, nextOffset: start, lost: lost), of: name)
     }
     step.position.index = max(earliest.index, first)
     step.position.cursors = cursors

@@ -1,3 +1,4 @@
+import ClusterProtocol
 import CommitLog
 import ReplicaAccess
 import LogAPI
@@ -132,10 +133,11 @@ package final class OrderSource: ReadSource {
       throw .aclDenied(subject: context.subject, action: "cursor", object: topic)
     }
     return context.step { [core] in
-      await TopicCursor(name, of: topic, core)?.offsets
-    } then: { [self] offsets throws(OperationError) in
-      guard let offsets else { throw .stopping }
-      scan.cursors = offsets
+      await TopicCursor(name, of: topic, core)
+    } then: { [self] found throws(OperationError) in
+      guard let found else { throw .stopping }
+      scan.cursors = found.offsets
+      for (log, cursor) in found.partitions { scan.missedEnds[log.id] = cursor?.missedEnd }
       return findStart()
     }
   }

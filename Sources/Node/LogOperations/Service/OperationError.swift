@@ -70,6 +70,15 @@ package indirect enum OperationError: Error, Sendable {
       }
   }
 
+  /// For a reader that has yet to pass a `MissedChange`.
+  static func missedChange(of log: String, before end: UInt64) -> Self {
+    Self(
+      reason: .offsetTruncated,
+      "an erasure has removed offset \(end - 1) of the log \"\(log)\" before this reader got it, so the reader may keep "
+        + "a value that is gone: clear what it has read, and read the log from its start",
+      metadata: [("offset", "\(end - 1)"), ("log", log)])
+  }
+
   package static func noSuchCursor(_ name: String) -> Self { .cursor(.notFound, name: name) }
 
   package var reason: String? { report.reason }

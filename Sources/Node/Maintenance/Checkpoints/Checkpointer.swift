@@ -248,18 +248,26 @@ package final class Checkpointer<D: Disk>: Sendable {
     }
   }
 
-  /// Calls `begin` with the serialized state before the log's first entry, or the earliest later one if that is lost,
-  /// and with the last entry that the state includes. No segment is removed meanwhile.
-  package func withFirstState<Value: Sendable>(
-    _ begin: ([UInt8], _ index: UInt64) throws(CommitLogError) -> Value
+  /// Calls `begin` with the serialized state for a backup, and with the last entry that the state includes. No segment is
+  /// removed meanwhile. It is the state before the log's first entry, or the earliest later one if that is lost.
+  /// - Parameter applied: if set, the state is that of this entry, and `begin` also gets what is live in it. A backup of only
+  ///   that lacks the erased records which no sweep has reached yet.
+  package func withBackupState<Value: Sendable>(
+    withoutErasedAsOf applied: UInt64?,
+    _ begin: ([UInt8], _ index: UInt64, LiveLogs?) throws(CommitLogError) -> Value
   ) throws(CommitLogError) -> Value {
     try known.withLock { (known) throws(CommitLogError) in
-      let first = engine.firstIndex
-      var state: ReplicatedState = try state(through: first - 1, known)
+      var state: ReplicatedState = try state(
+        through: max(applied ?? 0, engine.firstIndex - 1), known)
+      let index: UInt64 = state.position.index
       // A backup has the evicted records itself.
       state.bucket = BucketState()
-      engine.noteCommitted(state.position.index)
-      return try begin(state.serialized(), state.position.index)
+      engine.noteCommitted(index)
+      guard applied != nil else { return try begin(state.serialized(), index, nil) }
+      state.removeErasureTombstones()
+      var liveness: Liveness = Liveness(of: state, applied: index, now: nil, sorts: true)
+      liveness.isExact = true
+      return try begin(state.serialized(), index, liveness.all)
     }
   }
 

@@ -20,6 +20,8 @@ final class DiskSurvey<D: Disk> {
   private var censuses: [Key: Census] = [:]
   /// Entries for which compressing or merging has given a larger pack.
   private var futile: Set<ClosedRange<UInt64>> = []
+  /// As in `DiskLayout`.
+  private var incompressible: Set<ClosedRange<UInt64>> = []
   private var isSweeping: Bool = false
   /// The entry after which packs have their turn next, and when.
   private var turn: (after: UInt64, at: Instant) = (0, .zero)
@@ -37,6 +39,8 @@ final class DiskSurvey<D: Disk> {
     let keys: Set<Key> = Set(layout.files.map(key))
     censuses = censuses.filter { keys.contains($0.key) }
     futile = futile.filter { firsts.contains($0.lowerBound) }
+    if run.terms.pressure < .high { incompressible = [] }
+    layout.incompressible = incompressible
     isSweeping = isSweeping || run.terms.pressure >= .high
     (layout.futile, layout.isSweeping, layout.awaitsUpgrade) = (
       futile, isSweeping, leaderNeedsLinks(run)
@@ -91,10 +95,10 @@ final class DiskSurvey<D: Disk> {
 
   /// Keeps a copy that has turned out too large from being planned again.
   func note(_ file: LogFile, _ size: DiskStep.Size, took bytes: UInt64) {
-    if size == .smaller {
-      censuses[key(file)]?.correct(to: bytes)
-    } else {
-      futile.insert(file.indexes)
+    switch size {
+    case .smaller: censuses[key(file)]?.correct(to: bytes)
+    case .compressed: incompressible.insert(file.indexes)
+    case .noLarger, .unlimited: futile.insert(file.indexes)
     }
   }
 

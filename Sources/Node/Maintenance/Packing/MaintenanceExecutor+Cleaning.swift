@@ -83,6 +83,7 @@ extension MaintenanceExecutor {
       switch size {
       case .smaller: (file.live.bytes, max(1, file.packBytes) - 1)
       case .noLarger: (nil, file.packBytes)
+      case .compressed: (file.packBytes, file.mostLive(deadOneIn: CleaningPressure.high.deadOneIn))
       case .unlimited: (file.live.bytes, .max)
       }
     let outcome = try write(first...file.last, bytes: estimate, atMost: most, run, rest: rest)

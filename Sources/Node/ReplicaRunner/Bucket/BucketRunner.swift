@@ -192,7 +192,9 @@ package final class BucketRunner: @unchecked Sendable {
   /// Empty unless this server leads.
   package func sweep() async -> BucketSweep {
     let status: UploadStatus? = try? await eventLoop.submit { [self] in review() }.get()
-    return status?.sweep ?? BucketSweep()
+    var sweep: BucketSweep = status?.sweep ?? BucketSweep()
+    sweep.keepsVersions = store.keepsVersions
+    return sweep
   }
 
   /// This server's view. It has a `state` only on the leader.

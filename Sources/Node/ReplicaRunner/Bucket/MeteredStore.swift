@@ -27,6 +27,7 @@ package final class MeteredStore: ObjectStore, Sendable {
   }
 
   package var counts: Counts { state.withLock { $0 } }
+  package var keepsVersions: Bool { store.keepsVersions }
 
   package func put(_ name: String, _ bytes: [UInt8]) throws(ObjectStoreError) {
     try count(.put, name) { () throws(ObjectStoreError) in try store.put(name, bytes) }

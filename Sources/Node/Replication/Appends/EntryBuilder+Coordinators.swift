@@ -114,8 +114,16 @@ extension EntryBuilder {
     return entries.last?.parts ?? []
   }
 
-  package mutating func append(_ change: ErasureChange, removing removals: [LogChange]) {
-    var changes: LogChanges = LogChanges(removals)
+  /// - Parameter removals: each with the terms of its records, which guards need.
+  package mutating func append(
+    _ change: ErasureChange, removing removals: [(change: LogChange, terms: ErasedTerms)]
+  ) {
+    for (removal, terms) in removals {
+      guard let log = logs[id: removal.log] else { continue }
+      recentTerms.removals.add(
+        terms, of: log, end: nextOffset(of: log.id), entry: nextIndex, in: term)
+    }
+    var changes: LogChanges = LogChanges(removals.map(\.change))
     changes.erasure = change
     append(changes)
   }

@@ -12,6 +12,8 @@ package struct BucketSweep: Sendable, Equatable {
   package var kept: [KeptPoint] = []
   /// Why uploads or deletions fail; empty if they work.
   package var failure: String = ""
+  /// As in `ObjectStore`.
+  package var keepsVersions: Bool = false
 
   package init() {}
 }

@@ -97,6 +97,7 @@ package protocol CoordinatorHost: AnyObject {
   func proposeEntries(_ build: (EntryBuilder) -> [PendingEntry])
   func answerWhenCommitted(_ outcomes: [(id: UInt64, outcome: CommandOutcome)])
   func emit(_ effect: ReplicaEffect?)
+  func forgetErasedTerms(through entry: UInt64)
 }
 
 extension CoordinatorHost {

@@ -160,6 +160,11 @@ extension Replica: CoordinatorHost {
   /// As in `IdleClock`.
   package var idleTime: UInt64 { idleClock.time(at: now, after: latest, settings.sequenceLimits) }
 
+  /// Drops what `RecentRemovals` has of the erasures up to this entry, whose sweep is finished.
+  package func forgetErasedTerms(through entry: UInt64) {
+    recentTerms.removals.forget(through: entry)
+  }
+
   /// Appends the entries of a builder, which may have records.
   package func proposeEntries(_ build: (EntryBuilder) -> [PendingEntry]) {
     let frames: FrameBatch = diskQueue.emptyBatch()

@@ -146,16 +146,36 @@ extension EntryBuilder {
       if origin.log != 0, origin.log != request.id, !Mutant.guardOutlivesLog.isOn {
         return request.refusal(.recreated)
       }
-      if origin.erasures != 0, origin.erasures - 1 != logs[id: request.id]?.erasures {
-        return request.refusal(.erased)
-      }
       if case let offsets = request.offsets, origin.offset > offsets.upperBound,
         !Mutant.guardPassesEnd.isOn
       {
         return request.refusal(.beyondEnd, [origin.offset, offsets.lowerBound, offsets.upperBound])
       }
+      if origin.erasures != 0, let log = logs[id: request.id], origin.erasures - 1 != log.erasures,
+        let refusal = refusal(ofErasuresIn: log, after: origin, request)
+      {
+        return refusal
+      }
     }
     return nil
+  }
+
+  /// For a guard whose read has begun before the log's last erasure: see `RecentRemovals`.
+  private func refusal(ofErasuresIn log: NamedLog, after origin: GuardOrigin, _ request: Checked)
+    -> GuardRefusal?
+  {
+    guard origin.erasures <= log.erasures, !Mutant.guardEndsWithAnyErasure.isOn else {
+      return request.refusal(.erased)
+    }
+    switch recentTerms.removals.hasErased(
+      request.verdict.hashes, after: origin.erasures - 1, from: log, in: term)
+    {
+    case false?: return nil
+    case true?: return Mutant.guardOutlivesErasure.isOn ? nil : request.refusal(.erased)
+    case nil:
+      if Mutant.guardOutlivesUnknownErasure.isOn { return nil }
+      return origin.records > 0 ? outdated(request.name) : request.refusal(.erased)
+    }
   }
 
   private func refusal(ofAge request: Checked) -> GuardRefusal? {
@@ -166,13 +186,19 @@ extension EntryBuilder {
 
   /// A removed record may have had one of the terms. A bare offset 0 concerns only the records that remain.
   private func refusal(ofRemovals request: Checked) -> GuardRefusal? {
-    let isStale: Bool = request.verdict.guards.contains { origin in
-      (origin.offset > 0 || origin.log != 0)
-        && (origin.offset < request.offsets.lowerBound
-          || request.removed.overlaps(
-            origin.offset..<max(origin.offset, request.offsets.upperBound)))
+    for origin in request.verdict.guards where origin.offset > 0 || origin.log != 0 {
+      if origin.offset < request.offsets.lowerBound, !Mutant.guardOutlivesRemoval.isOn {
+        return request.refusal(.removed)
+      }
+      // A guard that knows the number of erasures has been compared with those already.
+      guard request.removed.end > origin.offset, let log = logs[id: request.id],
+        origin.erasures == 0 || log.mayBeCompacted,
+        recentTerms.removals.mayHaveRemoved(
+          request.verdict.hashes, from: origin.offset, of: log, in: term)
+      else { continue }
+      return request.refusal(.removed)
     }
-    return isStale && !Mutant.guardOutlivesRemoval.isOn ? request.refusal(.removed) : nil
+    return nil
   }
 
   private func outdated(_ name: String) -> GuardRefusal {

@@ -29,6 +29,8 @@ final class RecentTerms {
   private static let rowsPerSweep: Int = 65_536
   private static let maxListedHashes: Int = 4
 
+  /// The same for the records that it has removed.
+  let removals: RecentRemovals = RecentRemovals()
   /// By the id of the log.
   private var tails: [UInt64: Tail] = [:]
   /// The term of Raft in which they were appended.

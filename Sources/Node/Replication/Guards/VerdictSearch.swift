@@ -39,6 +39,8 @@ package struct VerdictSearch: Sendable {
     let request: Int
     let isForIDs: Bool
     var search: TermSearch
+    /// Set if the task counts the history of the guard at this place: see `RecentRemovals`.
+    var recount: (place: Int, records: UInt64)?
   }
 
   /// So many ids are still quick enough for an event loop.
@@ -56,6 +58,7 @@ package struct VerdictSearch: Sendable {
   package init(_ batch: AppendBatch, in logs: LogTable, history: UInt64, entry: UInt64) {
     self.logs = logs
     var guardTasks: [Task] = []
+    var countTasks: [Task] = []
     for written in batch.atomicRequests {
       let guards: [WriteCheck.Guard] = written.check?.guards ?? []
       var request: Request = Request(count: written.records.count, verdict: Verdict())
@@ -74,6 +77,10 @@ package struct VerdictSearch: Sendable {
         tasks.append(Task(request: requests.count, isForIDs: true, search: search))
       }
       if !Mutant.idsIgnoreRecentTerms.isOn { Self.watch(ids, in: &request.verdict) }
+      // A first search leaves erasures to the leader, which mostly remembers them.
+      if written.check?.verdict.log == named.id {
+        countTasks += Self.recounts(guards, request.verdict, in: named, for: requests.count)
+      }
       for each in guards {
         Self.watch(each.terms.terms, in: &request.verdict)
         let after: Range<UInt64> = (each.origin.offset..<UInt64.max).clamped(to: offsets)
@@ -88,9 +95,37 @@ package struct VerdictSearch: Sendable {
       companions = CompanionSearch(batch.atomicRequests, in: logs)
     }
     let isFlawed: Bool = requests.contains { $0.verdict.finding == .repeatedID }
-    guardTasks.reverse()
+    // A conflict ends the search, and the leader would ask for the counts again.
+    guardTasks = (countTasks + guardTasks).reversed()
     tasks = isFlawed ? [] : tasks.isEmpty ? guardTasks : guardTasks + tasks
     if Mutant.guardsBeforeIDs.isOn { tasks.reverse() }
+  }
+
+  private static func recounts(
+    _ guards: [WriteCheck.Guard], _ verdict: Verdict, in log: NamedLog, for request: Int
+  ) -> [Task] {
+    zip(guards, verdict.guards).enumerated().compactMap { (place, pair) -> Task? in
+      let origin: GuardOrigin = pair.1
+      guard origin.records > 0, origin.erasures > 0, origin.erasures <= log.erasures,
+        origin.offset <= log.offsets.upperBound
+      else { return nil }
+      var search: TermSearch = TermSearch(pair.0.terms, in: 0..<origin.offset)
+      search.maxBytes = 1 << 20
+      return Task(request: request, isForIDs: false, search: search, recount: (place, 0))
+    }
+  }
+
+  /// If the count is the guard's, the guard is as good as one that was read from this state.
+  private mutating func note(count records: UInt64, ofGuard place: Int, in number: Int) {
+    var origin: GuardOrigin = requests[number].verdict.guards[place]
+    if origin.records == records + 1 || Mutant.guardIgnoresCount.isOn,
+      let log = logs[id: requests[number].verdict.log]
+    {
+      origin.erasures = log.erasures + 1
+    } else {
+      origin.records = 0
+    }
+    requests[number].verdict.guards[place] = origin
   }
 
   /// Has the leader look for these terms among the records after the verdict's end.
@@ -137,12 +172,18 @@ package struct VerdictSearch: Sendable {
           if Mutant.verdictIgnoresOpenRecords.isOn { continue }
           return .open(offset: match.offset, log: id)
         }
+        guard tasks[last].recount == nil else {
+          tasks[last].recount?.records += 1
+          continue
+        }
         guard isForIDs else { return conflict(with: match, of: tasks[last]) }
         Self.note(match, in: &requests[number])
       }
       guard progress != .unfinished else { return .unfinished }
       guard progress == .finished else { continue }
-      tasks.removeLast()
+      if let (place, records) = tasks.removeLast().recount {
+        note(count: records, ofGuard: place, in: number)
+      }
       if isForIDs, tasks.last?.isForIDs != true, judgeIDs() { tasks = [] }
     }
     return tasks.isEmpty ? .finished : .unfinished

@@ -30,7 +30,8 @@ package final class WriteCheck {
 
   /// Empty on a leader that has got the request from another server.
   let guards: [Guard]
-  package internal(set) var verdict: Verdict = Verdict()
+  /// That of the last search, if there has been one.
+  package var verdict: Verdict = Verdict()
 
   package var hasGuards: Bool { !verdict.guards.isEmpty }
   package var termCount: Int { guards.reduce(0) { $0 + $1.terms.terms.count } }

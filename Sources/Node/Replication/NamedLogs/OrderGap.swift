@@ -63,6 +63,14 @@ extension OrderReader {
         OrderGap(
           .logDeleted, log: log.name, logID: log.id, isLoss: isAhead && start < log.endOffset))
     }
+    let place: UInt64 = GroupPosition.of(index: position.index, record: position.record)
+    for change in deletions.missed
+    where change.index > position.reportedAsOf && change.position > place
+      && change.end > position.cursors[change.log] ?? 0
+    {
+      guard let name = logs.named.name(of: change.log), isWanted(name) else { continue }
+      gaps.append(OrderGap(.truncated, log: name, logID: change.log))
+    }
     position.reportedAsOf = logs.index
     if !gaps.isEmpty { position.deletedAsOf = logs.index }
     return gaps

@@ -10,7 +10,7 @@ package import Raft
 ///
 /// 1. A full leader hands over, if a majority has room without it.
 /// 2. A follower gets entries until its room is used up. Then it is held back: it stays ready, serves what it has, and keeps its
-///    reserve for cleaning. It learns of deletions and revocations from the leader's state (`StateAhead`), frees what is deleted
+///    reserve for cleaning. It learns of deletions, erasures and revocations from the leader's state (`StateAhead`), frees what is deleted
 ///    there, and catches up once it has room.
 /// 3. If commits need a follower that is held back, its reserve pays for the few entries that it lacks.
 /// 4. A follower that lacks more, or whose reserve is used up, cannot catch up, and nothing relies on it. If no majority is left
@@ -96,6 +96,15 @@ extension Replica {
 
   /// The newest committed users and rules that this server knows. So a revocation reaches a follower that has no room for it.
   package var access: AccessTable { ahead.state?.access ?? states.applied.access }
+
+  /// What readers may see, if this follower has no room for an erasure; otherwise nil, and they see `applied`.
+  package var stateWithoutErased: ReplicatedState? {
+    guard ahead.index != nil, let later = ahead.state, states.applied.lacksErasures(of: later)
+    else { return nil }
+    var state: ReplicatedState = states.applied
+    state.hideErasures(of: later)
+    return state
+  }
 
   /// As in `access`, which is slow to copy.
   package var accessRevision: UInt64 {
@@ -202,7 +211,11 @@ extension Replica {
     within(now) {
       ahead.answered(state, pause: settings.raft.electionTimeout.lowerBound, at: self.now)
       ahead.applied(through: committedIndex)
-      if state != nil { maintenance.retainNow(self.now) }
+      guard state != nil else { return }
+      maintenance.retainNow(self.now)
+      guard let later = ahead.state, applied.lacksErasures(of: later) else { return }
+      states.reviseTables()
+      effects.append(.committed(index: committedIndex, end: committedEnd))
     }
   }
 }

@@ -102,6 +102,15 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
     return result
   }
 
+  /// Makes sure that a restart applies the log up to this applied entry, without waiting for a leader. Returns whether it will.
+  /// Any thread may call this, but it waits for the disk.
+  package func confirm(through index: UInt64) -> Bool {
+    if Mutant.confirmsBeforeSave.isOn { return true }
+    // A failure poisons the log, and the next run of retention reports it.
+    if engine.savedCommitMark < index { try? engine.saveCommitMark(index) }
+    return engine.savedCommitMark >= index
+  }
+
   /// A snapshot for a follower: the state before the log's first entry. Any thread may call this.
   /// - Parameters:
   ///   - liveness: nil if the members cannot fetch packed records.

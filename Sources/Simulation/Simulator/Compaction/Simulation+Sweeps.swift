@@ -84,6 +84,9 @@ extension Simulation {
       guard let replica = nodes[node].replica else { continue }
       checkKeys(node) { try checker.check(replica, $0.model) }
     }
+    if checker.random.oneIn(50), let node = running.randomElement(using: &checker.random) {
+      checkConfirmation(by: node)
+    }
     guard checker.random.oneIn(5),
       let node = running.filter(isLeader).randomElement(using: &checker.random),
       let leader = nodes[node].replica, leader.applied.featureLevel >= FeatureLevel.version2
@@ -94,7 +97,7 @@ extension Simulation {
       requests.append(.erase(ErasureStep(of: "", by: "", isUrgent: true)))
     }
     if let request = survey(by: node, of: running).request(for: erasures) {
-      if case .finish(let sweep, let members) = request {
+      if case .finish(let sweep, let members, _) = request {
         checkFinish(of: sweep, by: members, node)
       }
       requests.append(request)

@@ -61,9 +61,9 @@ final class GuardClients {
   }
 
   /// Has a server receive a write, and perhaps read a history. Nil if the write has to wait.
-  /// - Parameter given: nil for a new write.
+  /// - Parameter earlier: the attempt that the server makes again; nil for a new write.
   func receive(
-    _ given: GuardedWrite?, on node: Int, _ replica: Replica<SimulatedDisk>,
+    _ earlier: GuardedWrite.Attempt?, on node: Int, _ replica: Replica<SimulatedDisk>,
     _ indexes: SimulatedIndexes, incarnation: Int
   ) throws -> AppendBatch? {
     let state: ReplicatedState = replica.applied
@@ -77,12 +77,13 @@ final class GuardClients {
     if indexes.isFull { count("indexDiskFull") }
     if writers.random.oneIn(4) { try readHistory(on: server) }
 
-    let write: GuardedWrite = given ?? writers.nextWrite(to: log, in: state)
+    let write: GuardedWrite = earlier?.write ?? writers.nextWrite(to: log, in: state, model)
     let (batch, attempt): (AppendBatch, GuardedWrite.Attempt) = (
       AppendBatch(), .init(write, on: node)
     )
     (attempt.committed, attempt.applied) = (model.index, state.position.index)
     let check: WriteCheck? = write.newCheck()
+    if let earlier { check?.verdict = earlier.verdict }
     var condition: AppendBatch.Condition = .init(producer: write.stamp)
     condition.check = check.map(Unmanaged.passUnretained)
     batch.add(write.records, log: Self.log, condition: condition, for: attempt)

@@ -98,9 +98,22 @@ extension GuardModel {
     case .repeatedID: return write.repeatsID
     case .restored: return origins.contains { $0.history ?? history != history }
     case .recreated: return origins.contains { $0.log != 0 && $0.log != verdict.log }
-    case .removed: return write.guards.contains { hasLost(after: $0, in: verdict.log) }
+    case .removed:
+      return write.guards.contains {
+        hasDeleted(after: $0, in: verdict.log)
+          || $0.origin.erasures == 0 && erasures[verdict.log] != nil
+      }
+    case .erased:
+      // Without a count, a guard is stale after an erasure that the leader does not remember.
+      let terms: [RecordTerm] = write.guards.flatMap(\.terms)
+      return verdict.guards.contains { origin in
+        origin.erasures > 0
+          && erasures[verdict.log, default: []].dropFirst(Int(origin.erasures) - 1).contains {
+            origin.records == 0 || $0.contains(where: terms.contains)
+          }
+      }
     case .beyondEnd: return origins.contains { $0.offset > verdict.end }
-    case .uncheckedID, .tooManyTags, .tooManyIDs, .compacted, .erased: return false
+    case .uncheckedID, .tooManyTags, .tooManyIDs, .compacted: return false
     }
   }
 }

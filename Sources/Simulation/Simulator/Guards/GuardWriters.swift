@@ -18,15 +18,20 @@ struct GuardWriters {
   private var usedStamps: Set<ProducerStamp> = []
   /// The operator's commands are so many times rarer. In some runs, records live long enough to be packed and evicted.
   private let calm: Int
+  /// Without erasures, the checks are stricter about guards that an abort must not affect.
+  private let erases: Bool
   private var transactionStep: Int = 0
 
   init(_ draws: Draws) {
     random = SeededRandom(seed: draws.seed ^ 0x67_7561_7264)
     calm = draws.has(.bucket) ? 12 : 1 + random.below(3)
+    erases = !random.oneIn(3)
   }
 
   /// A write by a client that has read `log` a moment ago. Some repeat an earlier one, or reuse its ids or its guards.
-  mutating func nextWrite(to log: NamedLog, in state: ReplicatedState) -> GuardedWrite {
+  mutating func nextWrite(to log: NamedLog, in state: ReplicatedState, _ model: GuardModel)
+    -> GuardedWrite
+  {
     let earlier: GuardedWrite? = writes.suffix([4, 200, .max][random.below(3)])
       .randomElement(using: &random)
     if let earlier, earlier.stamp != nil || !earlier.ids.isEmpty && random.oneIn(4) {
@@ -39,7 +44,9 @@ struct GuardWriters {
     }
     for own in write.terms where !random.oneIn(4) {
       let terms: [RecordTerm] = random.oneIn(4) ? [own[0], term(.tag)] : [own[0]]
-      write.guards.append(.init(terms: terms, origin: origin(in: log, state)))
+      let origin: GuardOrigin =
+        random.oneIn(2) ? origin(in: log, state) : history(of: terms, in: log, state, model)
+      write.guards.append(.init(terms: terms, origin: origin))
     }
     if random.oneIn(8) { write.guards = earlier?.guards ?? [] }
     for (id, producer) in state.producers.producers where producer.name == Self.producer {
@@ -51,7 +58,9 @@ struct GuardWriters {
   }
 
   /// The other requests, for a leader of this term whose log ends with `state`.
-  mutating func step(_ state: ReplicatedState, term: UInt64) -> [TopicClients.Request] {
+  mutating func step(_ state: ReplicatedState, term: UInt64, _ model: GuardModel)
+    -> [TopicClients.Request]
+  {
     var settings: LogSettings = LogSettings(retentionBytes: -1, retentionMs: -1)
     settings.index = 1
     func request(_ action: LogRequest.Action) -> [TopicClients.Request] {
@@ -70,6 +79,7 @@ struct GuardWriters {
       return request(.truncate(before: log.offsets.upperBound - min(log.offsets.upperBound, kept)))
     default: break
     }
+    if erases, random.oneIn(10) { return erasure(in: log, model) }
     switch random.below(16) {
     case 0: return [.append(kafkaBatch())]
     case 1: return [.command(.initProducer(subject: "", name: Self.producer))]
@@ -91,6 +101,39 @@ struct GuardWriters {
     // A real guard of a deleted log seldom has an offset that the new one has reached.
     if random.oneIn(50) { origin.log = log.id + 1 }
     return origin
+  }
+
+  /// The guard of a read of these terms from the log's start. Some clients pass on no count.
+  private mutating func history(
+    of terms: [RecordTerm], in log: NamedLog, _ state: ReplicatedState, _ model: GuardModel
+  ) -> GuardOrigin {
+    var origin: GuardOrigin = GuardOrigin(
+      offset: log.stableEnd, log: log.id, history: state.histories.current,
+      erasures: log.erasures + 1)
+    let records: Int = model[log.id, 0..<log.stableEnd].count {
+      $0.goneBy > state.position.index && $0.has(terms)
+    }
+    if !random.oneIn(4) { origin.records = UInt64(records) + 1 }
+    return origin
+  }
+
+  /// Erases the committed records with a term of a recent guard. Sometimes the leader is not told their terms.
+  private mutating func erasure(in log: NamedLog, _ model: GuardModel) -> [TopicClients.Request] {
+    guard let term = writes.suffix(20).flatMap(\.guards).randomElement(using: &random)?.terms.last
+    else { return [] }
+    var (runs, terms): ([DeletionVector.Run], ErasedTerms) = (
+      [], ErasedTerms(isKnown: !random.oneIn(3))
+    )
+    for (offset, stored) in zip(UInt64(0)..., model[log.id, 0..<UInt64.max])
+    where stored.isKept && stored.endedBy != .max && stored.has([term]) {
+      runs.append(DeletionVector.Run(offset..<offset + 1, bytes: stored.bytes))
+      for own in stored.terms { own.bytes.withUnsafeBytes { terms.add(own.kind, $0) } }
+    }
+    guard !runs.isEmpty else { return [] }
+    var step: ErasureStep = ErasureStep(of: log.name, by: "", isUrgent: true)
+    step.marks = [ErasureStep.Marks(log: log.id, DeletionVector(runs))]
+    step.marks[0].terms = terms
+    return [.command(.coordinated(ErasureRequest.erase(step)))]
   }
 
   private mutating func newWrite(records: Int) -> GuardedWrite {

@@ -19,7 +19,7 @@ extension Simulation {
     guard !isHealed, !running.isEmpty else { return }
     clock.set(now)
     for attempt in outdated where running.contains(attempt.node) {
-      submit(attempt.write, to: attempt.node, clients)
+      submit(attempt, to: attempt.node, clients)
     }
     for _ in 0..<2 {
       submit(nil, to: running[clients.writers.random.below(running.count)], clients)
@@ -27,11 +27,15 @@ extension Simulation {
     guard let node = running.filter(isLeader).randomElement(using: &clients.writers.random),
       let leader = nodes[node].replica, leader.applied.featureLevel >= FeatureLevel.version2
     else { return }
-    send(clients.writers.step(leader.latest, term: leader.core.hard.term), to: node, leader)
+    send(
+      clients.writers.step(leader.latest, term: leader.core.hard.term, clients.model), to: node,
+      leader)
   }
 
-  /// - Parameter given: nil for a new write.
-  private mutating func submit(_ given: GuardedWrite?, to node: Int, _ clients: GuardClients) {
+  /// - Parameter earlier: nil for a new write.
+  private mutating func submit(
+    _ earlier: GuardedWrite.Attempt?, to node: Int, _ clients: GuardClients
+  ) {
     guard let replica = nodes[node].replica else { return }
     let indexes: SimulatedIndexes =
       nodes[node].indexes ?? SimulatedIndexes(seed: options.seed &* 16 &+ UInt64(node))
@@ -46,7 +50,7 @@ extension Simulation {
         if bucket?.store.requests != requests { clients.count("bucketRead") }
       }
       batch = try clients.receive(
-        given, on: node, replica, indexes, incarnation: nodes[node].incarnation)
+        earlier, on: node, replica, indexes, incarnation: nodes[node].incarnation)
     } catch {
       guard let failure = error as? CommitLogError else {
         return oracle.fail("guards: \(error), on n\(node + 1)")

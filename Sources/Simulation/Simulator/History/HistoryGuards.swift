@@ -30,13 +30,13 @@ struct HistoryGuards {
   mutating func act(on cluster: HistoryCluster) throws {
     let leader: HistoryCluster.Node = try cluster.leader()
     guard leader.applied.featureLevel >= FeatureLevel.version2 else { return }
-    for given in try check(cluster).map(\.write) + [nil, nil] {
+    for earlier in try check(cluster) + [nil, nil] {
       let node: Int = clients.writers.random.below(cluster.nodes.count)
       let batch: AppendBatch? = try clients.receive(
-        given, on: node, cluster.nodes[node], indexes[node], incarnation: restores)
+        earlier, on: node, cluster.nodes[node], indexes[node], incarnation: restores)
       if let batch { cluster.submit(batch, to: leader) }
     }
-    for request in clients.writers.step(leader.latest, term: leader.core.hard.term) {
+    for request in clients.writers.step(leader.latest, term: leader.core.hard.term, clients.model) {
       switch request {
       case .append(let batch): cluster.submit(batch, to: leader)
       case .command(let command, _):

@@ -46,6 +46,7 @@ let codecMessages: [any ProtobufMessage.Type] = [
   ForwardedOutcomes.self, ForwardedOutcome.self, ForwardedFailure.self, ForwardedCall.self,
   ForwardedResponse.self, JoinRequest.self, JoinResponse.self, Verdict.self, GuardOrigin.self,
   Erasures.self, ErasureState.self, SweepState.self, ErasureChange.self,
+  MissedChange.self, LetterRoute.self,
   InitProducerRequest.self,
   InitProducerResponse.self, WhoAmIRequest.self, WhoAmIResponse.self, CheckAccessRequest.self,
   CheckAccessResponse.self, PeerMessage.self, DeliverResponse.self,

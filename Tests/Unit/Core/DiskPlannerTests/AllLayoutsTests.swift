@@ -50,7 +50,7 @@ import Testing
   }
 
   @Test func `the situations reach every rule, step and wait`() {
-    #expect(Set(Situation.all.flatMap(\.rules)) == Set(1...8))
+    #expect(Set(Situation.all.flatMap(\.rules)) == Set(1...9))
     // Only eviction waits for an upload.
     #expect(Set(Situation.all.flatMap(\.plans) + [.upload]) == Set(PlanKind.allCases))
   }

@@ -18,6 +18,8 @@ struct ModelDisk {
   var isBesieged = false
   /// The size of records in a pack, in percent of that in a segment.
   var packedPercent: UInt64 = 100
+  /// The size that a copy with the help of the reserve turns out to have, in percent of the counted one.
+  var compressedPercent: UInt64 = 100
   var checkpoints: (current: UInt64, oldest: UInt64, largestLater: UInt64) = (0, 0, 0)
   var hasStandIn = false
   var mayLackRecords = false
@@ -32,6 +34,7 @@ struct ModelDisk {
   private(set) var packed: UInt64 = 0
   private var liveBytes: UInt64 = 0
   private var futile: Set<ClosedRange<UInt64>> = []
+  private var incompressible: Set<ClosedRange<UInt64>> = []
 
   init() {
     (terms.mayPack, terms.mayLink, terms.mayCompress, terms.applied) = (true, true, true, .max)
@@ -58,6 +61,7 @@ struct ModelDisk {
       checkpoints
     (layout.checkpoints.hasStandIn, layout.mayLackRecords) = (hasStandIn, mayLackRecords)
     (layout.awaitsUpgrade, layout.isSweeping) = (awaitsUpgrade, isSweeping)
+    layout.incompressible = incompressible
     return layout
   }
 
@@ -82,6 +86,15 @@ struct ModelDisk {
       let place = try place(of: file, moves: false)
       files[place].live = .counted(live[place])
       return .counted(file, live[place])
+    case .copy(let file, .compressed):
+      let place = try place(of: file)
+      let new = live[place] * compressedPercent / 100
+      guard new < file.packBytes * 3 / 4, new + Self.header <= unused + reserve else {
+        incompressible.insert(file.indexes)
+        return .tooLarge(new)
+      }
+      live[place] = new
+      return try replace(at: place, count: 1, .smaller)
     case .copy(let file, let size): return try replace(at: place(of: file), count: 1, size)
     case .sweep(let file):
       try require(terms.sweep > 0, "only an erasure sweeps")

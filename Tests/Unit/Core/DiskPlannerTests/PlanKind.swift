@@ -3,7 +3,7 @@ import DiskPlanner
 /// A step or a wait without its files and numbers.
 enum PlanKind: CaseIterable {
   case count, shrinkPack, shrinkSegment, compressPack, compressSegment, copyUnlimited, link, merge
-  case sweep, roll, remove, cut, settle
+  case compressInReserve, sweep, roll, remove, cut, settle
   case nothing, space, follower, fetch, entries, upgrade, upload, retry, nextRun
 
   init(_ plan: DiskPlan) {
@@ -12,6 +12,7 @@ enum PlanKind: CaseIterable {
       case .step(.count, _): .count
       case .step(.copy(let file, .smaller), _): file.isPack ? .shrinkPack : .shrinkSegment
       case .step(.copy(let file, .noLarger), _): file.isPack ? .compressPack : .compressSegment
+      case .step(.copy(_, .compressed), _): .compressInReserve
       case .step(.copy(_, .unlimited), _): .copyUnlimited
       case .step(.sweep, _): .sweep
       case .step(.link, _): .link
@@ -44,7 +45,14 @@ extension DiskPlan {
     case .smallPacks: 5
     case .deadSegment, .deadPack: pressure >= .high ? 2 : 6
     case .checkpoints: pressure >= .high ? 2 : 7
-    case .compression: if case .copy(let file, _) = step, file.isPack { 4 } else { 8 }
+    case .compression:
+      if case .copy(_, .compressed) = step {
+        9
+      } else if case .copy(let file, _) = step, file.isPack {
+        4
+      } else {
+        8
+      }
     }
   }
 }

@@ -28,6 +28,12 @@ struct Situation: CustomStringConvertible {
     } isFinished: { disk, _ in
       !disk.hasFile { $1 < $0.packBytes }
     },
+    Situation("besieged, compressible", maxFiles: 5, rules: [9], plans: [.compressInReserve]) {
+      ($0.terms.pressure, $0.unused, $0.isBesieged, $0.isCold) = (.full, 0, true, true)
+      $0.compressedPercent = 10
+    } isFinished: { disk, _ in
+      !disk.hasFile { file, _ in file.kind == .segment || file.kind == .linkedSegment }
+    },
     Situation("small reserve", maxFiles: 5, rules: [2, 5], plans: [.space, .merge]) {
       ($0.terms.pressure, $0.unused, $0.reserve) = (.full, 0, 1_000)
     } isFinished: { disk, plans in

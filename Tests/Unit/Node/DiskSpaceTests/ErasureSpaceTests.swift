@@ -136,9 +136,12 @@ import Testing
     for number in 1...3 where number != first { group.limit(number, room: 30_000) }
     try group.fill("kept")
     #expect(try erase() == [first])
+    group.run(milliseconds: 2_000)
+    #expect(group[first].stateWithoutErased?.logs["gone"]?.removed.count == 1)
     #expect(!finishes() && causes == ["n\(first)": "has yet to begin, and lacks disk space"])
     group.limit(first, room: 1 << 20)
     #expect(finishes() && holdersOnDisk.isEmpty)
+    #expect(group[first].stateWithoutErased == nil)
   }
 
   @Test func `the others say that they keep a file for a follower without space`() throws {

@@ -148,6 +148,35 @@ import Testing
     #expect(try reads(for: [tag(0)], in: folder) == 10)
   }
 
+  @Test func `a sweep rebuilds a file that it lacks the space to rewrite`() throws {
+    let folder = try IndexedFolder(seed: 1, tableRows: 100)
+    for first in stride(from: 0, to: 6_400, by: 100) {
+      try folder.append((first..<first + 100).map { [key($0)] })
+      folder.work()
+    }
+    let before = folder.files
+    let bytes = before.reduce(0) { $0 + folder.disk.bytes(of: $1).count }
+    folder.disk.volume = .init(size: bytes * 5 / 4)
+    folder.change(1) { $0.removed = DeletionVector([.init(7..<8, bytes: 1)]).encoded }
+    let entry = try folder.log(1).entry
+    _ = folder.indexes.sweep(asOf: entry)
+    folder.work()
+    #expect(folder.indexes.sweep(asOf: entry).done == entry)
+    #expect(folder.notes.lines.withLock { $0.contains { $0.contains("a sweep lacks the space") } })
+    #expect(try folder.find([key(7), key(8), key(6_399)]) == [8, 6_399])
+  }
+
+  @Test func `an index says that it lacks space until it has some`() throws {
+    let folder = try IndexedFolder(seed: 1)
+    folder.disk.volume = .init(size: 100)
+    try folder.append((0..<200).map { [key($0)] })
+    folder.work()
+    #expect(folder.indexes.delays == [1: .lacksSpace])
+    folder.disk.volume = nil
+    folder.work()
+    #expect(folder.indexes.delays.isEmpty)
+  }
+
   @Test func `on a full disk the index waits within its memory, and searches scan the rest`() throws
   {
     let folder: IndexedFolder = try filled(entries: 0, allRows: 300)

@@ -38,6 +38,18 @@ struct SlotScan: Sendable {
     return isLive ? chunk : nil
   }
 
+  /// The changes that erasures have taken from the group, wherever they lie: see `MissedChange`. A shared chunk may be older.
+  var missedChanges: [SlotChunk.Loss] {
+    let logs: CommittedLogs = core.runner.logs
+    return logs.deletions.missed.compactMap { (change) -> SlotChunk.Loss? in
+      let end: UInt64 = source.log == nil ? change.position : change.end
+      guard change.since > key.startedAsOf, end > 0, let name = logs.named.name(of: change.log),
+        source.log.map({ $0 == change.log }) ?? source.contains(name)
+      else { return nil }
+      return .init(positions: end - 1..<end, log: name, cause: .truncated)
+    }
+  }
+
   /// Scans a source of one log. Nil if that needs the disk and must not block, or retention has just moved the start.
   func scan(
     _ log: LogHandle, from offset: UInt64, _ reader: RunBatcher, reach: Reach

@@ -179,7 +179,7 @@ package final class SlotSource: ReadSource {
         target = target ?? end
         return scanLater(scan, from: position)
       }
-      try take(chunk)
+      try take(chunk, of: scan)
     }
     (target, scansOnLoop) = (nil, 0)
     return nil
@@ -194,7 +194,7 @@ package final class SlotSource: ReadSource {
         return try scan.scan(log, from: position, attempt.readers.batcher, reach: attempt.reach)
       }
     } then: { [self] result throws(OperationError) in
-      if let chunk = try result.get() { try take(chunk) } else { emptyScans += 1 }
+      if let chunk = try result.get() { try take(chunk, of: scan) } else { emptyScans += 1 }
       guard emptyScans < Self.maxEmptyScans else {
         throw OperationError(
           reason: .notReady, "this server is catching up with deletions of the group's records",
@@ -204,7 +204,9 @@ package final class SlotSource: ReadSource {
     }
   }
 
-  private func take(_ chunk: SlotChunk) throws(OperationError) {
+  private func take(_ scanned: SlotChunk, of scan: SlotScan) throws(OperationError) {
+    var chunk: SlotChunk = scanned
+    chunk.losses += scan.missedChanges
     end = max(end, chunk.positions.upperBound)
     if let log = picker.take(chunk, permits: context.rights().permits) { throw denial(of: log) }
   }
