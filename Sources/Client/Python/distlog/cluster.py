@@ -30,7 +30,7 @@ _TEMPORARY = (StatusCode.UNAVAILABLE, StatusCode.DEADLINE_EXCEEDED, StatusCode.A
 _TEMPORARY_REASONS = ("RATE_LIMITED", "DISK_FULL", "TOO_MANY_FILES", "TOKEN_EXPIRED", "CONSUMER_STALLED", "TRANSACTION_OPEN",
                       "PASSWORD_INVALID")
 _NOTHING_CHANGED = ("NOT_LEADER", "NO_LEADER", "NOT_READY", "NOT_MEMBER", "DRAINING", "UNREACHABLE", "CLUSTER_MISMATCH",
-                    *_TEMPORARY_REASONS)
+                    "CHANGE_IN_PROGRESS", *_TEMPORARY_REASONS)
 # Timeout in seconds of the first attempt of a request that may be repeated: its server may hang. Doubled each time.
 _FIRST_ATTEMPT = 0.7
 _FIRST_QUESTION = 0.5  # the same for the question who leads
