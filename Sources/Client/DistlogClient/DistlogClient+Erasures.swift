@@ -208,7 +208,7 @@ extension DistlogClient {
     // A leader of 2.0 would erase the union.
     if let ambiguity = given.ambiguity { throw .badOptions(ambiguity) }
     var request: EraseRequest = given
-    request.allowsIncomplete = true
+    request.allowIncomplete = true
     return try await callLeader(
       path: LogMethod.erase.path, request.serialized(), isRepeatable: true,
       longPoll: Self.longestErasure)

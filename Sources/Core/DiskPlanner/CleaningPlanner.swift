@@ -8,7 +8,7 @@
 /// 6. Rewrite a file that is half deleted, or a quarter for a pack with a compacted log.
 /// 7. Once there is space, replace a checkpoint written on a full disk.
 /// 8. Compress the oldest segment when it is due.
-/// 9. On a nearly full disk, compress with the help of the reserve.
+/// 9. If space is too scarce for rules 4 and 8, compress with the help of the reserve.
 package struct CleaningPlanner {
   /// Copying so much does not delay appends noticeably.
   private static let shortCopyBytes: UInt64 = 2 << 20
@@ -163,13 +163,14 @@ package struct CleaningPlanner {
   }
 
   /// 9. If the disk is too full for a copy that may free nothing, a trial measures the copy first. A cold segment that would not
-  /// shrink is linked, so that the next one has its turn.
+  /// shrink is linked on a nearly full disk, so that the next one has its turn.
   private func compressInReserve() -> DiskPlan? {
-    guard terms.pressure >= .high, terms.mayCompress, terms.ahead == nil,
+    guard terms.pressure > .none, terms.mayCompress, terms.ahead == nil,
       let isCold = layout.isOldestCold
     else { return nil }
     func isUntried(_ file: LogFile) -> Bool {
       !layout.incompressible.contains(file.indexes) && !layout.futile.contains(file.indexes)
+        && (terms.pressure >= .high || !mayCompress(file))
     }
     if let pack = packs.first(where: {
       $0.kind != .sortedPack && $0.bytes > 0 && mayCopy($0) && isUntried($0)
@@ -181,7 +182,8 @@ package struct CleaningPlanner {
       oldest.last > terms.lastEvictable
     else { return nil }
     if isUntried(oldest) { return .step(.copy(oldest, .compressed), .compression) }
-    return isCold && terms.mayLink && layout.hasHardLinks ? .step(.link(oldest), .compression) : nil
+    let mayLink: Bool = terms.pressure >= .high && terms.mayLink && layout.hasHardLinks
+    return isCold && mayLink ? .step(.link(oldest), .compression) : nil
   }
 
   /// Why no rule has a step.

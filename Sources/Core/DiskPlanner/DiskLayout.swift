@@ -34,7 +34,7 @@ package struct DiskLayout: Sendable {
   package var isSweeping: Bool = false
   /// Entries for which compressing or merging has given a larger pack.
   package var futile: Set<ClosedRange<UInt64>> = []
-  /// Entries for which a copy of the size `compressed` has freed too little, or has lacked space, since the disk became full.
+  /// Entries for which a copy of the size `compressed` has freed too little, or has lacked space, since space became low.
   package var incompressible: Set<ClosedRange<UInt64>> = []
   /// Whether this run has failed to remove or close a segment. The packs may make the space for it.
   private(set) var isFloorStuck: Bool = false

@@ -15,7 +15,7 @@ package struct EraseRequest: ProtobufMessage, Equatable {
   package var now: Bool = false
   package var dryRun: Bool = false
   /// Whether the caller looks at `EraseResponse.failure` itself.
-  package var allowsIncomplete: Bool = false
+  package var allowIncomplete: Bool = false
 
   package init() {}
 
@@ -44,7 +44,7 @@ package struct EraseRequest: ProtobufMessage, Equatable {
       case .varint(5): deleted = try reader.bool()
       case .varint(6): now = try reader.bool()
       case .varint(7): dryRun = try reader.bool()
-      case .varint(8): allowsIncomplete = try reader.bool()
+      case .varint(8): allowIncomplete = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -58,7 +58,7 @@ package struct EraseRequest: ProtobufMessage, Equatable {
     writer.bool(5, deleted)
     writer.bool(6, now)
     writer.bool(7, dryRun)
-    writer.bool(8, allowsIncomplete)
+    writer.bool(8, allowIncomplete)
   }
 
   /// Why the request must not run; nil if it may. People read a key beside a tag as "both", and servers of 2.0 as "either".

@@ -58,7 +58,7 @@ def no_object_keeps_erased_bytes_even_of_evicted_records(cluster, bucket):
     for node in cluster.nodes:
         equal(({log: stored(Client(node), log) for log in kept}, Client(node).read("")), (kept, [b"stays"]))
     cluster.verify()
-    equal(json.loads(cluster.client("-o", "json", "erasure", "list")), {"erasures": [], "remains": None})
+    equal(json.loads(cluster.client("-o", "json", "erasure", "list")), {"erasures": []})
     cluster.client("bucket", "verify")
 
 

@@ -44,7 +44,7 @@ def the_command_says_what_it_has_not_erased(cluster: kafkas.Cluster, client: dis
     password = cluster.workspace.path / "clerk.password"
     password.write_text(run(cluster, "user create clerk --action truncate --on a.*"))
     shown = run(cluster, f"--user clerk --password-file {password} erase * --key bob --yes --wait", code=10,
-                says='has not searched other logs that match "*": clerk lacks the right `truncate`')
+                says='has not searched other logs that match "*": user:clerk lacks the right `truncate`')
     true(shown.startswith("erased 1 record of a.people;"), shown)
     equal((values(client, "a.people"), values(client, "b.people")), ([], ["4"]))
 
@@ -58,13 +58,14 @@ def a_file_of_keys_is_counted_key_by_key(cluster: kafkas.Cluster, client: distlo
     for text, encoding in (("ada\r\nnobody\r\nzoë\r\n", "utf-8-sig"), ("ada \n\nnobody\nada\n\tzoë", "utf-8"),
                            ("ada\r\nnobody\r\nzoë\r\n", "utf-16"), ("ada\rnobody\rzoë\r", "utf-8")):
         file.write_bytes(text.encode(encoding))
-        found = run(cluster, f"-o json erase leavers --keys-from {file} --dry-run", says='no record has the key "nobody"')
+        found = run(cluster, f"-o json erase leavers --keys-from {file} --dry-run", says="no record has the key")
         equal(json.loads(found)["matches"], expected, f"the counts for {text!r} in {encoding}")
     equal(client.erase("leavers", keys=["zoë", b"ada\r"], dry_run=True).matches, {"zoë": 1, b"ada\r": 0})
     file.write_text("\r\n")
     run(cluster, f"erase leavers --keys-from {file} --yes", code=64, says="has no key")
     run(cluster, f"erase leavers --keys-from {file}.none --yes", code=74, says="No such file")
-    shown = run(cluster, "erase leavers --keys-from - --yes", text="ada\r\nnobody\r\nzoë".encode("utf-8-sig"))
+    shown = run(cluster, "erase leavers --keys-from - --yes", text="ada\r\nnobody\r\nzoë".encode("utf-8-sig"),
+                says='no record has the key "nobody"')
     equal([line.split() for line in shown.splitlines()[:4]], [["KEY", "RECORDS"], ["ada", "2"], ["nobody", "0"], ["zoë", "1"]])
     equal(values(client, "leavers"), ["-"])
 
@@ -80,7 +81,7 @@ def a_cache_that_has_missed_a_tombstone_is_told(cluster: kafkas.Cluster, client:
     client.produce(Record("3", key="eve"), log="cache")
     client.await_erasure(erasure.id)
     equal(raises(DistlogError, lambda: values(client, "cache", cursor="python"), "erasure").reason, "OFFSET_TRUNCATED")
-    run(cluster, "consume cache --cursor shell --until end", code=11, says="erasure")
+    run(cluster, "consume cache --cursor shell", code=11, says="erasure")
     losses: list[int] = []
     equal((values(client, "cache", cursor="skips", on_lost=losses.append), losses), (["3"], [1]))
     equal([values(client, "cache", cursor=name) for name in ("skips", "prompt", "new")], [[], ["3"], ["2", "3"]])

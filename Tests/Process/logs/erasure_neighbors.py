@@ -73,11 +73,9 @@ def backups_before_and_after_the_sweep_restore_to_the_same_records(workspace):
     client = Client(source.leader())
     client.create("people")
     write(client, "people", event(*words[:2]), event(b"bob", b"1"))
-    client.create("table", compact=pb.TOGGLE_ON)
-    write(client, "table", event(*words[:2]))
     client.produce("", words[2], b"stays")
     client.truncate("", 1)
-    waiting = erase(client, "*", keys=words[:1]).erasure
+    waiting = erase(client, "people", keys=words[:1]).erasure
     source.client("backup", str(workspace.path / "before"))
     equal(remnants.find(words, (workspace.path / "before").read_bytes()), set(), "the words in a backup after the erasure")
     later = erase(client, deleted=True, now=True).erasure
@@ -101,6 +99,23 @@ def backups_before_and_after_the_sweep_restore_to_the_same_records(workspace):
             equal((stored(client, "people"), client.read("")), ([(1, b"bob", b"1")], [b"stays"]))
             equal(node.terminate(), 0, "exit code")
             offline("verify", node.data)
+
+
+@check
+def a_backup_lacks_the_key_of_a_tombstone_and_its_cursors_are_told(workspace):
+    source, words, file = kafkas.cluster(workspace, count=1), [secret("key"), secret("value")], workspace.path / "backup"
+    client = Client(source.leader())
+    client.create("table", compact=pb.TOGGLE_ON)
+    write(client, "table", event(*words), event(b"bob", b"1"))
+    source.client("consume", "table", "--cursor", "cache")
+    erase(client, "table", keys=words[:1])
+    source.client("backup", str(file))
+    equal(remnants.find(words, file.read_bytes()), set(), "the words in the backup")
+    with servers.Workspace() as other:
+        copy = kafkas.Cluster(other, 1)
+        offline("restore", file, "--data-dir", copy.nodes[0].data)
+        equal(stored(Client(copy.start().leader()), "table"), [(1, b"bob", b"1")])
+        copy.client("consume", "table", "--cursor", "cache", code=11, says="erasure")
 
 
 @check

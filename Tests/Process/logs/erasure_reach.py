@@ -9,11 +9,11 @@ import sys
 
 from grpc import StatusCode as Code
 from harness import checks, servers
-from harness.checks import HANG, equal, true, within
+from harness.checks import HANG, equal, within
 from harness.clients import web
 from harness.clients.erasing import await_finish, erase, event, expect_on, open_erasures, secret, stored, write
 from harness.clients.logclient import Client
-from harness.clients.stubs import expect, log_pb2 as pb
+from harness.clients.stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
 from harness.kafka import kafkas, rawkafka
 from harness.kafka.rawtransactions import Producer
 from harness.workers.groupcalls import Group, refused
@@ -44,7 +44,9 @@ def the_letters_of_a_log_go_with_it(cluster):
         client.create(log)
     write(client, "orders", event(b"ada", b"0"), event(b"bob", b"1"), event(b"cy", b"2", b"vip"), event(b"dee", b"3"))
     write(client, "payments", event(b"ada", b"paid"), event(b"eve", b"paid too"))
-    give_up(client, "orders", "failed", 4).call("DeleteGroup", force=True)
+    former = give_up(client, "orders", "failed", 4)
+    former.call("LeaveGroup", member_id=former.own.member_id)
+    former.call("DeleteGroup")
     give_up(client, "payments", "failed", 2)
     give_up(client, "failed", "hopeless", 6)
     # No group has written this letter.
@@ -84,7 +86,11 @@ def jobs_are_cancelled_and_swept(cluster):
     client, words = Client(cluster.leader()), [secret("ada"), secret("job"), secret("error")]
     cluster.client("queue", "create", "q.mail", "--max-attempts", "1")
     write(client, "q.mail", event(words[0], words[1]))
-    cluster.client("work", "q.mail", "--until", "empty", "--exec", f"echo {words[2].decode()} >&2; exit 1", code=10)
+    queues, worker = rpc.QueuesStub(client.channel), {"queue": "q.mail", "worker": "w", "instance": b"1"}
+    taken = queues.WorkQueue(pb.WorkQueueRequest(wait_ms=60_000, **worker), timeout=HANG)
+    queues.WorkQueue(pb.WorkQueueRequest(receipt=taken.receipt, results=[{"error": words[2]}], leave=True, **worker),
+                     timeout=HANG)
+    expect_on([cluster.leader()], words, present=True)
     delayed = event(words[0], words[1])
     delayed.headers.add(name="distlog-delay", value=b"1h")
     write(client, "q.mail", event(words[0], words[1]), delayed, event(b"bob", b"stays"), event(b"cy", b"-", b"vip"))
@@ -122,9 +128,10 @@ def no_older_value_comes_back_in_a_compacted_log(cluster):
     client = Client(cluster.leader())
     for name, index in ("table.plain", pb.TOGGLE_OFF), ("table.indexed", pb.TOGGLE_ON):
         client.create(name, compact=pb.TOGGLE_ON, index=index)
-        write(client, name, event(b"a", b"old"), event(b"b", b"old"), event(b"c", b"old", b"t"), event(b"d", b"old"),
-              event(b"a", b"new", b"t"), pb.Record(key=b"b", has_null_value=True), event(b"c", b"new"), event(b"d", b"new"))
-        equal(erase(client, name, tags=[b"t"]).records, 3)
+        tags = [b"t"] if index == pb.TOGGLE_OFF else []  # an indexed, compacted log takes none
+        write(client, name, event(b"a", b"old"), event(b"b", b"old"), event(b"c", b"old", *tags), event(b"d", b"old"),
+              event(b"a", b"new", *tags), pb.Record(key=b"b", has_null_value=True), event(b"c", b"new"), event(b"d", b"new"))
+        equal(erase(client, name, tags=tags, offsets=[] if tags else [2, 4]).records, 3)
         equal(erase(client, name, offsets=[3, 5]).records, 3)
         equal(stored(client, name), [(6, b"c", b"new"), (7, b"d", b"new")])
         for key in b"a", b"b":

@@ -88,7 +88,7 @@ struct Eraser {
     response.matches = finder.matches
     response.skipped = finder.remains.logs
     response.advice = finder.remains.advice
-    if !request.allowsIncomplete, let failure = response.failure { throw .reported(failure) }
+    if !request.allowIncomplete, let failure = response.failure { throw .reported(failure) }
     return response
   }
 

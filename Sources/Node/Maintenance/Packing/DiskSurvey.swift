@@ -39,7 +39,7 @@ final class DiskSurvey<D: Disk> {
     let keys: Set<Key> = Set(layout.files.map(key))
     censuses = censuses.filter { keys.contains($0.key) }
     futile = futile.filter { firsts.contains($0.lowerBound) }
-    if run.terms.pressure < .high { incompressible = [] }
+    if run.terms.pressure == .none { incompressible = [] }
     layout.incompressible = incompressible
     isSweeping = isSweeping || run.terms.pressure >= .high
     (layout.futile, layout.isSweeping, layout.awaitsUpgrade) = (

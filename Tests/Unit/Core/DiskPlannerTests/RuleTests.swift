@@ -17,6 +17,7 @@ import Testing
       "counts the file of the entries 11...20: a segment has dead records",
       "links the segment of the entries 1...10: a segment has dead records",
       "copies the file of the entries 11...20: a segment has dead records",
+      "copies the file of the entries 1...10: it is not compressed",
       "waits for records to die or grow old",
     ]
     #expect(try disk.run().map(\.description) == expected)
