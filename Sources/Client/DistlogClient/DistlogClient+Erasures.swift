@@ -31,7 +31,7 @@ public struct Erasure: Sendable, Equatable {
   public var pending: [Holder]
   /// When the sweep has finished; nil while the erasure is open.
   public var finished: UInt64?
-  /// Where the bytes stay after the sweep, and what removes them; nil if nowhere.
+  /// What stays after the sweep, and what removes it; nil if nothing.
   public var remains: String?
 
   init(_ info: ErasureInfo) {
@@ -164,7 +164,7 @@ extension DistlogClient {
     async throws(DistlogError) -> String?
   {
     let remains: String? = try await awaitSweep(of: id, onProgress: onProgress)
-    if let remains { warnings.once("erased bytes remain: \(remains)") }
+    if let remains { warnings.once("erasure \(id) is finished, but \(remains)") }
     return remains
   }
 

@@ -113,6 +113,9 @@ extension DistlogError {
       "send fewer or smaller records in a request"
     case .notReady where error.unreadableObject != nil:
       "try again when the servers can read the bucket; `distlog-client bucket verify` checks it"
+    case .offsetTruncated where error.metadata["cause"] == "erased":
+      "for a cursor, run `distlog-client cursor set NAME --log \(error.metadata["log"] ?? "LOG") --to earliest`; "
+        + "a reader that keeps no values can use --on-lost skip"
     // The message says which list to look at.
     case .logNotFound where error.metadata["queue"] != nil: nil
     default: reason?.row.hint ?? hintsByCode[error.code]

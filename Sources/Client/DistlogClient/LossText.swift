@@ -4,6 +4,11 @@ internal import LogAPI
 package enum LossText {
   static let hint: String = "to go on without them, use --on-lost skip (Swift: `lost = .skip`)"
 
+  /// Follows `hint`. A group cannot tell a truncation from the erasure of a tombstone.
+  static func resetHint(for group: String) -> String {
+    ". If its workers keep the values of a compacted log, clear those, and run `distlog-client group reset \(group) --to earliest`"
+  }
+
   /// Nil if the batch reports neither a loss nor a gap.
   package static func warning(for batch: RecordBatch) -> String? {
     let log = batch.log.isEmpty ? "some logs" : batch.log

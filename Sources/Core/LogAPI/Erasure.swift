@@ -142,7 +142,7 @@ package struct ErasureInfo: APIMessage {
   package var isSweeping: Bool = false
   package var pending: [ErasureHolder] = []
   package var finishedUnixNano: UInt64 = 0
-  /// Where the bytes stay after the sweep, and what removes them.
+  /// What stays after the sweep, and what removes it.
   package var remains: String = ""
 
   package init() {}

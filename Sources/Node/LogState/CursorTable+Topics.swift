@@ -51,7 +51,9 @@ extension CursorChange {
     func state(_ log: UInt64, at offset: UInt64?) -> CursorState {
       var new: CursorState = CursorState()
       (new.name, new.log) = (name, log)
-      if let offset { (new.nextOffset, new.revision, new.metadata) = (offset, revision, metadata) }
+      guard let offset else { return new }
+      (new.nextOffset, new.revision, new.metadata) = (offset, revision, metadata)
+      new.missedEnd = missedEnd(of: table[name, of: log], at: offset)
       return new
     }
     guard nextOffset != nil, let offsets = topic?.offsets else {
@@ -66,7 +68,9 @@ extension CursorChange {
       var new: CursorState = state(ids[place], at: max(wanted, lowest))
       new.topicPartitions = place == 0 ? UInt32(ids.count) : 0
       new.isInFurtherPartition = place > 0 && old == nil
-      if new.nextOffset != old?.nextOffset || new.topicPartitions != old?.topicPartitions {
+      if new.nextOffset != old?.nextOffset || new.topicPartitions != old?.topicPartitions
+        || new.missedEnd != old?.missedEnd
+      {
         changed.append(new)
       }
     }

@@ -191,12 +191,6 @@ package struct CursorTable: Equatable, Sendable {
       item.cursor.creator = before.creator
       item.cursor.isInFurtherPartition = before.isInFurtherPartition
       item.cursor.topicPartitions = max(cursor.topicPartitions, before.topicPartitions)
-      // A consumer may commit where it stands, or what it had read before it learned of the loss. Moving back starts anew.
-      if cursor.nextOffset >= before.nextOffset, cursor.nextOffset < before.missedEnd {
-        item.cursor.missedEnd = max(cursor.missedEnd, before.missedEnd)
-      } else if cursor.missedEnd <= cursor.nextOffset || cursor.nextOffset < before.nextOffset {
-        item.cursor.missedEnd = 0
-      }
       items.change(item.key) { $0 = item }
       return addToTallies(0, bytes: item.cursor.bytes - before.bytes, for: before)
     }
@@ -287,7 +281,15 @@ package struct CursorChange: Sendable {
     new.nextOffset = nextOffset
     new.revision = revision
     new.metadata = metadata
+    new.missedEnd = missedEnd(of: current, at: nextOffset)
     return new
+  }
+
+  /// A consumer may commit what it had read before it learned of a missed change, so the mark stays until the cursor has passed
+  /// that. Whoever may rewind the cursor has chosen where it starts anew.
+  func missedEnd(of current: CursorState?, at offset: UInt64) -> UInt64 {
+    guard let end = current?.missedEnd, offset < end, !allowsRewind else { return 0 }
+    return end
   }
 }
 

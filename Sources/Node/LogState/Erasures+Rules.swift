@@ -1,5 +1,5 @@
 package import ClusterProtocol
-import CommitLog
+package import CommitLog
 
 /// An erasure removes records from every read at once, and their bytes from every file by a deadline (rule 64).
 ///
@@ -42,10 +42,18 @@ extension Erasures {
     new.deadline = new.due + min(max(bucketKeep, Self.day), 1 << 62) + Self.day
     guard let old else { return new }
     (new.id, new.records) = (old.id, old.records + step.records)
+    new.isIncomplete = old.isIncomplete || step.isIncomplete
     new.deadline = min(old.deadline, new.deadline)
     if !isUrgent { new.due = old.due }
     if old.log != step.log { new.log = "*" }
     return new
+  }
+
+  /// The tombstones that the open erasures have written to a log.
+  package func tombstones(in log: UInt64) -> DeletionVector {
+    let runs: [DeletionVector.Run] = open.flatMap(\.tombstoneRuns).filter { $0.log == log }.map(
+      \.run)
+    return DeletionVector(runs.sorted { $0.offsets.lowerBound < $1.offsets.lowerBound })
   }
 
   /// False for an id that is yet to be given out, or whose erasure a restore or a recovery has undone.
@@ -95,14 +103,11 @@ extension Erasures {
     var runs: [UInt64: [DeletionVector.Run]] = [:]
     var missed: [UInt64: MissedChange] = [:]
     for erasure in erasures {
-      let numbers: [UInt64] = erasure.tombstones
-      for place in stride(from: 0, to: numbers.count - 3, by: 4) {
-        let log: UInt64 = numbers[place]
-        let offsets: Range<UInt64> = numbers[place + 1]..<numbers[place + 1] + numbers[place + 2]
-        runs[log, default: []].append(DeletionVector.Run(offsets, bytes: numbers[place + 3]))
-        guard offsets.upperBound > missed[log]?.end ?? 0 else { continue }
-        let position: UInt64 = erasure.tombstoneEnds.dropFirst(place / 4).first ?? 0
-        missed[log] = MissedChange(of: log, end: offsets.upperBound, position: position)
+      for (place, (log, run)) in erasure.tombstoneRuns.enumerated() {
+        runs[log, default: []].append(run)
+        guard run.offsets.upperBound > missed[log]?.end ?? 0 else { continue }
+        let position: UInt64 = erasure.tombstoneEnds.dropFirst(place).first ?? 0
+        missed[log] = MissedChange(of: log, end: run.offsets.upperBound, position: position)
         // The entry after the tombstones has removed the values.
         if position > 0 { missed[log]?.since = GroupPosition.index(position) + 1 }
       }
@@ -131,6 +136,14 @@ extension Erasures {
 }
 
 extension ErasureState {
+  fileprivate var tombstoneRuns: [(log: UInt64, run: DeletionVector.Run)] {
+    stride(from: 0, to: tombstones.count - 3, by: 4).map { place in
+      let first: UInt64 = tombstones[place + 1]
+      let offsets: Range<UInt64> = first..<first + tombstones[place + 2]
+      return (tombstones[place], DeletionVector.Run(offsets, bytes: tombstones[place + 3]))
+    }
+  }
+
   mutating func forgetTombstones() {
     tombstones = []
     tombstoneEnds = []

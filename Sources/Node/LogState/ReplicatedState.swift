@@ -279,11 +279,13 @@ package struct ReplicatedState: Sendable {
       if gainsDeletedEnd(by: change) {
         deletions.completeTrim(of: change.log, end: change.deletedEnd)
       }
+      if change.deletes, let name = logs.name(of: change.log) {
+        letterRoutes.remove(change.log, named: name)
+      }
       logs.apply(change, in: entry.header.index, at: entry.header.logTime)
       if !change.name.isEmpty, change.settings?.queue != nil { queues.create(change.log) }
       guard change.deletes else { continue }
       queues.remove(change.log)
-      letterRoutes.remove(change.log)
       cursors.removeAll(of: change.log)
       sequences.removeAll(of: change.log)
     }

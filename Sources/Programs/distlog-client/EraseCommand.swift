@@ -16,7 +16,7 @@ struct EraseCommand: Verb {
         distlog-client erase 'shop-*' --keys-from leavers.txt
         distlog-client erase --deleted
 
-      When the command returns, no server serves the records, or their dead letters. If some remain, or a server has not \
+      When the command succeeds, no server serves the records, or their dead letters. If some remain, or a server has not \
       confirmed, it erases the rest, and exits with 10. Their bytes leave all servers and the bucket in a sweep, which \
       `erasure list` shows. Earlier backup files keep them.
       """)
@@ -101,7 +101,7 @@ struct EraseCommand: Verb {
     // A wait can take days, and Ctrl-C must not hide what is erased already.
     var text: String = deleted ? "" : "\(report.counts)erased \(report.summary); "
     text += "erasure \(erasure.id) removes the bytes by \(CalendarTime.format(erasure.deadline))"
-    if let remains = erasure.remains { text += ", but \(remains)" }
+    if let remains = erasure.remains, report.response.skipped.isEmpty { text += ", but \(remains)" }
     text += waits ? "\n" : ": see `distlog-client erasure list`\n"
     if !waits || !context.isJSON {
       try context.show(json: report.json(isFinished: false, remains: erasure.remains), table: text)
@@ -137,12 +137,14 @@ struct EraseCommand: Verb {
     func failure(_ cause: String) -> ProgramFailure {
       ProgramFailure(.localIO, code: .localIO, "--keys-from \(file) \(cause)")
     }
-    guard file == "-" else {
+    guard file == "-" || file.hasPrefix("/dev/") else {
       do { return try TextFile.read(file, maxBytes: 16 << 20) } catch { throw failure("\(error)") }
     }
-    guard
-      let text = String(data: try FileHandle.standardInput.readToEnd() ?? Data(), encoding: .utf8)
-    else { throw failure("is not UTF-8 text") }
+    guard let pipe = file == "-" ? FileHandle.standardInput : FileHandle(forReadingAtPath: file)
+    else { throw failure("cannot be read") }
+    guard let text = String(data: try pipe.readToEnd() ?? Data(), encoding: .utf8) else {
+      throw failure("is not UTF-8 text")
+    }
     return text
   }
 

@@ -47,8 +47,7 @@ struct ErasureListCommand: Verb {
 extension Erasure {
   var pendingText: String {
     if let finished {
-      return "finished at \(CalendarTime.format(finished))"
-        + (remains == nil ? "" : "; old versions remain")
+      return "finished at \(CalendarTime.format(finished))" + (remains.map { ", but \($0)" } ?? "")
     }
     guard isSweeping else { return "everywhere; the sweep is due at \(CalendarTime.format(sweep))" }
     let places: [String] = pending.map { "\($0.server ?? "the bucket"): \($0.detail)" }

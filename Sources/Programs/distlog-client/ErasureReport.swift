@@ -34,11 +34,12 @@ struct ErasureReport {
       texts.append(
         "no record has the \(kind)\(unmatched.count > 1 ? "s" : "") \(Self.listed(unmatched.map(\.debugDescription))): "
           + "check the spelling, unless this is a repeat")
-    } else if response.records == 0, response.matches.allSatisfy({ $0 == 0 }) {
-      texts.append("no record matches: check the spelling, unless this is a repeat")
+    } else if response.records == 0, response.skipped.isEmpty {
+      let term: String = terms.count == 1 ? " the \(kind) \(terms[0].debugDescription)" : ""
+      texts.append("no record matches\(term): check the spelling, unless this is a repeat")
     }
     guard response.erasure == nil else { return texts }
-    return texts + response.advice.map { "the erasure goes as far as it can, but \($0)" }
+    return texts + response.advice.map { "the erasure does what it can, but \($0)" }
   }
 
   var json: JSONObject {

@@ -213,7 +213,7 @@ extension StartPosition {
     case .earliest: .earliest
     case .next: .next
     case .tail(let count): .tail(count)
-    case .cursor(let name): .offset(try await client.existingCursor(name, in: log).nextOffset)
+    case .cursor(let name): try await client.existingCursor(name, in: log).start
     case .offset(let offset): .offset(offset)
     case .time(let time):
       switch time.resolved(now: WallClock.now) {
@@ -232,4 +232,9 @@ extension StopPosition {
     case .time(let time): .time(time.resolved(now: now))
     }
   }
+}
+
+extension Cursor {
+  /// Only the name lets the server see that an erasure has removed a change ahead of the cursor.
+  fileprivate var start: ConsumeOptions.Start { lost > 0 ? .cursor(name) : .offset(nextOffset) }
 }

@@ -25,7 +25,8 @@ struct RestoreCommand: ParsableCommand {
 
       --from-bucket uses the server's settings: bucket.*, and node.dataDir unless --data-dir is given. It checks that all objects \
       exist, and downloads no records; only --dry-run reads them. In a dispute between copies of a cluster, it exits with 12 \
-      unless --point names a restore point. So it does if the point has records that were erased later. The new cluster only reads the bucket until `distlog-client bucket take-over --yes`.
+      unless --point names a restore point. It also exits with 12 if the point has records that were erased later, \
+      unless you add --allow-erased-records. The new cluster only reads the bucket until `distlog-client bucket take-over --yes`.
       """)
 
   @Argument(help: "The backup file; - is standard input.")

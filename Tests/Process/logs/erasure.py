@@ -97,8 +97,8 @@ def a_sweep_leaves_no_byte_of_any_kind_of_log(cluster):
     expect_on(cluster.nodes, words, present=True)
 
     cluster.client("erase", "p.*", "--key", alice.decode(), "--yes", "--now", "--wait", timeout=120)
-    # The repeat has removed the tombstone of the first.
-    within(10, lambda: re.search(r'an erasure is finished.*"id":"\d+".*"records":"1"', cluster.leader().log()), "its log line")
+    # The repeat has removed the tombstone of the first, which does not count.
+    within(10, lambda: re.search(r'an erasure is finished.*"id":"\d+".*"records":"0"', cluster.leader().log()), "its log line")
     expect_on(cluster.nodes, words, present=False)
     for node in cluster.nodes:
         equal({log: stored(Client(node), log) for log in logs}, kept)
@@ -192,11 +192,12 @@ def with_letters(client, name, keys):
 
 
 def redrive(group):
-    """Returns when the group's slot works on the letters."""
+    """Returns the number of letters when the group's slot works on them."""
     group.call("HeartbeatGroup", member_id=group.own.member_id, takes_redrives=True)
-    group.call("RedriveGroup", all=True)
+    count = group.call("RedriveGroup", all=True).count
     while not (slot := group.beat()[0]).redrive_end:
         group.move(slot.position, release=True)
+    return count
 
 
 def handle_letters(group):
@@ -217,7 +218,7 @@ def an_erased_dead_letter_neither_waits_nor_is_redriven(cluster):
     group = with_letters(client, "r", [b"a", b"b", b"a"])
     equal(erase(client, "r.*", keys=[b"a"]).records, 4)
     equal(group.show().dead_letters_waiting, 1)
-    redrive(group)
+    equal(redrive(group), 1)
     equal(handle_letters(group), [b"1"])
 
 

@@ -3,15 +3,16 @@
     erasure_reach.py [CHECK ...]
 """
 
+import itertools
 import json
 import re
 import sys
 
 from grpc import StatusCode as Code
 from harness import checks, servers
-from harness.checks import HANG, equal, within
+from harness.checks import HANG, equal, true, within
 from harness.clients import web
-from harness.clients.erasing import await_finish, erase, event, expect_on, open_erasures, secret, stored, write
+from harness.clients.erasing import erase, event, expect_on, open_erasures, secret, stored, write
 from harness.clients.logclient import Client
 from harness.clients.stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
 from harness.kafka import kafkas, rawkafka
@@ -68,6 +69,55 @@ def the_letters_of_a_log_go_with_it(cluster):
 
 
 @check
+def a_long_chain_of_letters_is_followed_exactly_and_past_a_deleted_log(cluster):
+    client, chain = Client(cluster.leader()), ["link1", "link2", "link3", "link4"]
+    for log in "left", "right", *chain:
+        client.create(log)
+    for log in "left", "right":
+        write(client, log, event(b"ada", log.encode()), event(b"bob", log.encode()))
+        give_up(client, log, "link1", 2)
+    for source, letters in itertools.pairwise(chain):
+        give_up(client, source, letters, 4)
+    for log in chain[:3]:
+        client.delete(log)
+    equal(counts(erase(client, "left", keys=[b"ada"])), {"left": 1, "link4": 1})
+    equal(counts(erase(client, "right", offsets=[1])), {"right": 1, "link4": 1})
+    equal([record[1:] for record in stored(client, "link4")], [(b"bob", b"left"), (b"ada", b"right")])
+
+
+@check
+def the_letter_of_an_erasures_tombstone_lacks_its_key(cluster):
+    client, key = Client(cluster.leader()), secret("tombstone")
+    client.create("strict", compact=pb.TOGGLE_ON)
+    client.create("strict-failed")
+    write(client, "strict", event(key, b"0"))
+    group = give_up(client, "strict", "strict-failed", 0)
+    erase(client, "strict", keys=[key])
+    repeat = erase(client, "strict", keys=[key], dry_run=True)
+    equal((repeat.records, repeat.matches), (0, [0]), "what a repeat finds")
+    equal(list(group.move(1, error=b"no value for " + key, never_retry=True).dead_letter_slots), [0])
+    (answer,) = (each for each in client.stream(log="strict-failed", offset=0, stop=pb.STOP_END) if each.records)
+    true(key not in answer.SerializeToString(), "the letter has the key")
+
+
+@check
+def letters_are_found_by_the_offsets_of_a_partition_or_the_default_log(cluster):
+    client = Client(cluster.leader())
+    cluster.create("split", 2)
+    client.create("split-failed")
+    for log in "split@0", "split@1":
+        write(client, log, event(b"ada", log.encode()))
+    offset = write(client, "", event(b"ada", b"default")).offset
+    group = Group(client, "split").join("split", "default", slots=1, dead_letter_log="split-failed")
+    for position in group.positions():
+        group.move(position, error="no", never_retry=True)
+    equal(counts(erase(client, "split@0", offsets=[0])), {"split@0": 1, "split-failed": 1})
+    equal(counts(erase(client, "default", offsets=[offset], allow_incomplete=True)), {"split-failed": 1})
+    equal(values(client, "split-failed"), [[b"split@1"]])
+    equal(counts(erase(client, "split", keys=[b"ada"])), {"split@1": 1, "split-failed": 1})
+
+
+@check
 def letters_in_a_log_without_the_right_fail_the_erasure(cluster):
     client, clerk = Client(cluster.leader()), Client(cluster.leader(), "nobody")
     for log in "own", "foreign":
@@ -79,6 +129,11 @@ def letters_in_a_log_without_the_right_fail_the_erasure(cluster):
     equal((failure.info.reason, failure.info.metadata["logs"], failure.info.metadata["records"]),
           ("ERASURE_INCOMPLETE", "foreign", "1"))
     equal(values(client, "own", "foreign"), [[], [b"0"]])
+    own = pb.ListErasuresRequest(id=int(failure.info.metadata["erasure"]))
+    erase(client, deleted=True, now=True)
+    within(90, lambda: not clerk.logs.ListErasures(own, timeout=HANG).erasures, "the sweep")
+    true("incomplete" in clerk.logs.ListErasures(own, timeout=HANG).remains, "the finished erasure passes for complete")
+    within(10, lambda: "it is incomplete" in cluster.leader().log(), "its line says so")
 
 
 @check
@@ -101,8 +156,8 @@ def jobs_are_cancelled_and_swept(cluster):
     cluster.client("erase", "q.mail", "--tag", "vip", "--yes", "--now", code=10, says="queue schedule delete q.mail yearly")
     shown = json.loads(cluster.client("-o", "json", "queue", "show", "q.mail"))
     equal(([shown[state] for state in ("ready", "delayed", "dead")], values(client, "q.mail")), ([1, 0, 0], [[b"stays"]]))
-    erase(client, deleted=True, now=True)
-    await_finish(client)
+    last = erase(client, deleted=True, now=True).erasure
+    within(90, lambda: not open_erasures(client, id=last.id), "the sweep")
     expect_on(cluster.nodes, words, present=False)
     cluster.client("queue", "delete", "q.mail", "--yes")
 
@@ -112,9 +167,9 @@ def a_record_in_the_default_log_fails_the_erasure_with_the_step_that_removes_it(
     client = Client(cluster.leader())
     client.create("diary")
     write(client, "diary", event(b"ida", b"0"))
-    write(client, "", event(b"bob", b"0"), event(b"ida", b"1"), event(b"bob", b"2"))
+    first = write(client, "", event(b"bob", b"0"), event(b"ida", b"1"), event(b"bob", b"2")).offset
     equal(erase(client, "*", keys=[b"none"]).skipped, [])
-    step = "log truncate default --before 2"
+    step = f"log truncate default --before {first + 2}"
     answer = web.ask(cluster.nodes[0].http_port, "POST", "/log.v1.Logs/Erase", json.dumps({"log": "*", "keys": ["aWRh"]}),
                      headers={"Content-Type": "application/json"}, tls=cluster.tls())
     equal((answer.status, step in answer.json()["message"], values(client, "diary")), (400, True, [[]]))
@@ -140,13 +195,47 @@ def no_older_value_comes_back_in_a_compacted_log(cluster):
 
 
 @check
+def earlier_values_go_in_other_partitions_and_with_their_letters(cluster):
+    client = Client(cluster.leader())
+    client.create("grown", compact=pb.TOGGLE_ON, partitions=2)
+    client.create("grown-failed")
+    for log, record in [("grown@0", event(b"ada", b"oldest")), ("grown@1", event(b"ada", b"old")),
+                        ("grown@1", event(b"ada", b"new", b"t")), ("grown@0", event(b"bob", b"stays"))]:
+        write(client, log, record)
+    group = Group(client, "grown").join("grown", slots=1, dead_letter_log="grown-failed")
+    for position in group.positions():
+        group.move(position, error="no", never_retry=True)
+    answer = erase(client, "grown", tags=[b"t"])
+    equal((counts(answer), answer.matches), ({"grown@0": 1, "grown@1": 2, "grown-failed": 3}, [2]))
+    equal(values(client, "grown@0", "grown@1", "grown-failed"), [[b"stays"], [], [b"stays"]])
+
+
+@check
+def a_group_and_a_cursor_that_miss_a_change_are_told(cluster):
+    client = Client(cluster.leader())
+    client.create("prices", compact=pb.TOGGLE_ON)
+    write(client, "prices", event(b"-", b"-"), event(b"tea", b"1"), event(b"rice", b"1"), event(b"tea", b"2"))
+    client.truncate("prices", 1)
+    group = Group(client, "prices").join("prices", slots=1)
+    group.move(2)
+    cluster.client("cursor", "set", "unread", "--log", "prices", "--to", "earliest", "--yes")
+    erase(client, "prices", offsets=[3])
+    equal(([loss.log for loss in group.read().losses], group.show().lost), (["prices"], 1))
+    for reader in ["--cursor", "unread"], ["--from", "cursor:unread"]:
+        cluster.client("consume", "prices", *reader, code=11, says="cursor set NAME --log prices --to earliest")
+    cluster.client("cursor", "set", "unread", "--log", "prices", "--to", "earliest", "--yes")
+    equal(cluster.client("consume", "prices", "--cursor", "unread"), b"1\n")
+
+
+@check
 def the_most_keys_get_their_tombstones_and_lose_them(cluster):
     client, keys = Client(cluster.leader()), [b"customer-%080d" % number for number in range(10_000)]
     client.create("customers", compact=pb.TOGGLE_ON)
     for start in range(0, len(keys), 2_000):
         write(client, "customers", *(event(key, b"-") for key in keys[start:start + 2_000]))
-    equal(list(erase(client, "customers", keys=keys, now=True).matches), [1] * len(keys))
-    await_finish(client)
+    answer = erase(client, "customers", keys=keys, now=True)
+    equal(list(answer.matches), [1] * len(keys))
+    within(90, lambda: not open_erasures(client, id=answer.erasure.id), "the sweep")
     equal(stored(client, "customers"), [])
 
 

@@ -186,7 +186,7 @@ struct MemberCore {
       failure = DistlogError(
         .server, code: "OUT_OF_RANGE", reason: ErrorReason.offsetTruncated.name,
         "\(what) were deleted before the group \(join.group) read them",
-        hint: LossText.hint)
+        hint: LossText.hint + (readsRedriven ? "" : LossText.resetHint(for: join.group)))
       return
     }
     actions += losses.map {

@@ -34,7 +34,7 @@ class Erasure:
     finished: int | None = None
     """When the sweep has finished; None while the erasure is open."""
     remains: str = ""
-    """Where the bytes stay after the sweep, and what removes them; empty if nowhere."""
+    """What stays after the sweep, and what removes it; empty if nothing."""
 
 
 @dataclass(frozen=True)
@@ -109,7 +109,7 @@ class ErasureCalls:
                 if not is_temporary(error) or error.reason == "CLUSTER_MISMATCH":
                     raise
         if page.remains:
-            logging.getLogger("distlog").warning("erased bytes remain: %s", page.remains)
+            logging.getLogger("distlog").warning("erasure %d is finished, but %s", id, page.remains)
         return str(page.remains)
 
     async def _page_of(self, id: int) -> Any:

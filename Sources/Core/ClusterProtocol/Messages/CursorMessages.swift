@@ -18,7 +18,7 @@ package struct CursorState: TableDrivenMessage, Equatable {
   package var topicPartitions: UInt32 = 0
   /// Whether such a commit has created it in another partition. In an entry, set only if it creates the cursor.
   package var isInFurtherPartition: Bool = false
-  /// The `end` of a `MissedChange` that the cursor has yet to pass; 0 if there is none. Not set in an entry.
+  /// The `end` of a `MissedChange` that the cursor has yet to pass; 0 if there is none.
   package var missedEnd: UInt64 = 0
 
   package init() {}

@@ -16,12 +16,14 @@ package struct ErasureState: TableDrivenMessage, Equatable {
   package var sweep: UInt64 = 0
   /// Four numbers for each run of tombstones: the id of the log, the first offset, their count, and their bytes.
   package var tombstones: [UInt64] = []
-  /// The `GroupPosition` after each of those runs. This field and the next two need feature level 12.
+  /// The `GroupPosition` after each of those runs. This field and the later ones need feature level 12.
   package var tombstoneEnds: [UInt64] = []
   /// 0 while it is open.
   package var finished: UInt64 = 0
   /// Whether the bucket kept old versions of its objects when the erasure finished.
   package var leavesVersions: Bool = false
+  /// Whether its call has failed for records that it could not remove.
+  package var isIncomplete: Bool = false
 
   package init() {}
 
@@ -39,6 +41,7 @@ package struct ErasureState: TableDrivenMessage, Equatable {
     .packed(10, "tombstone_ends", \.tombstoneEnds),
     .fixed64(11, "finished", \.finished),
     .bool(12, "leaves_versions", \.leavesVersions),
+    .bool(13, "is_incomplete", \.isIncomplete),
   ]
 }
 

@@ -82,6 +82,7 @@ final class ErasureCoordinator: Coordinator {
     (state.log, state.subject, state.time) = (step.log, step.subject, host.logTime)
     state.id = step.id == 0 ? host.latest.histories.number(of: host.latest.tail.nextIndex) : step.id
     state.records = step.jobs
+    state.isIncomplete = hasLevel12 && step.isIncomplete
     var removals: [(change: LogChange, terms: ErasedTerms)] = []
     var (ends, compacted): ([UInt64: UInt64], [UInt64]) = ([:], [])
     let tombstones: GroupOutputs = GroupOutputs()
@@ -91,7 +92,7 @@ final class ErasureCoordinator: Coordinator {
       (removal.removed, removal.isErasure) = (marks.records.encoded, true)
       removals.append((removal, marks.terms))
       ends[log.id] = log.offsets.upperBound
-      state.records += marks.records.count
+      state.records += marks.records.count - marks.tombstones
       guard log.compacts, !log.isClosed, !marks.keys.isEmpty else { continue }
       tombstones.add(marks.keys.map(Self.tombstone), log: log.name)
       compacted.append(log.id)

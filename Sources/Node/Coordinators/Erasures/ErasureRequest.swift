@@ -23,6 +23,8 @@ package struct ErasureStep: Sendable {
     /// Those of `records`, and perhaps of others of the erasure.
     package var terms: ErasedTerms = ErasedTerms(isKnown: false)
     package var missed: MissedChange?
+    /// How many of `records` are tombstones of earlier erasures, and so do not count as erased.
+    package var tombstones: UInt64 = 0
 
     package init(log: UInt64, _ records: DeletionVector, keys: [[UInt8]] = []) {
       (self.log, self.records, self.keys) = (log, records, keys)
@@ -41,6 +43,7 @@ package struct ErasureStep: Sendable {
   package var marks: [Marks] = []
   /// How many jobs the erasure has purged from queues since its last step.
   package var jobs: UInt64 = 0
+  package var isIncomplete: Bool = false
   /// By how many bytes this step and the later ones make the deletion vectors grow.
   package var growth: Int = 0
 

@@ -7,13 +7,16 @@ package struct DeadLetter: Sendable {
   /// A record's own headers of these names, which it has if it is a letter itself, are kept with this suffix.
   private static let suffix: String = "-earlier"
   private static let earlierNames: [String] = names.map { $0 + suffix }
+  /// Says where a record was before those: "orders:17". It has one for each such log.
+  private static let passedName: String = "distlog-passed"
   /// The most that these headers, with an error of 1,024 bytes, and storage add to a record.
   private static let addedBytes: Int = 2_048
 
-  package let record: Record
+  package private(set) var record: Record
   package let log: String
   /// The most bytes that the letter takes in an entry.
   package let bytes: Int
+  private var isAnonymous: Bool = false
 
   package init(_ record: Record, to log: String) {
     let renamed: Int = record.headers.count { Self.names.contains($0.name) }
@@ -22,14 +25,27 @@ package struct DeadLetter: Sendable {
     (self.record, self.log, self.bytes) = (record, log, bytes)
   }
 
+  /// Leaves out the key, and the error, which may quote it. The key of an erasure's tombstone must not outlast the sweep.
+  mutating func dropKey() {
+    record.key = []
+    isAnonymous = true
+  }
+
   /// What is appended to the dead-letter log.
   func stored(group: String, of origin: StepRecord, attempts: UInt32, error: String) -> Record {
     let values: [String] = [
-      group, origin.log, "\(origin.offset)", "\(attempts)", error, "\(record.timestamp)",
+      group, origin.log, "\(origin.offset)", "\(attempts)",
+      isAnonymous ? "the tombstone of an erasure has failed" : error, "\(record.timestamp)",
     ]
     var letter: Record = record
     // Otherwise a record would grow without end between two groups that read each other's letters.
     letter.headers.removeAll { Self.earlierNames.contains($0.name) }
+    if case let known = Self.origins(of: record).dropFirst(), let dropped = known.first,
+      !known.dropFirst().contains(where: { $0.log == dropped.log })
+    {
+      let value: [UInt8] = Array("\(dropped.log):\(dropped.offset)".utf8)
+      letter.headers.insert(Record.Header(name: Self.passedName, value: value), at: 0)
+    }
     for place in letter.headers.indices where Self.names.contains(letter.headers[place].name) {
       letter.headers[place].name += Self.suffix
     }
@@ -38,12 +54,16 @@ package struct DeadLetter: Sendable {
     return letter
   }
 
-  /// The record that a letter is a copy of, and then that record's own origin if it is a letter too. Empty for other records.
+  /// The record that a letter is a copy of, and then the earlier ones if that is a letter too. Empty for other records.
   package static func origins(of letter: Record) -> [(log: String, offset: UInt64)] {
     guard let last = original(of: letter) else { return [] }
-    return ([last] + [original(of: last.record)].compactMap { $0 }).map {
-      ($0.log, $0.record.offset)
+    guard let earlier = original(of: last.record) else { return [(last.log, last.record.offset)] }
+    var all: [(log: String, offset: UInt64)] = [last, earlier].map { ($0.log, $0.record.offset) }
+    for header in letter.headers where header.name == passedName {
+      let parts: [Substring] = String(decoding: header.value, as: UTF8.self).split(separator: ":")
+      if parts.count == 2, let offset = UInt64(parts[1]) { all.append((String(parts[0]), offset)) }
     }
+    return all
   }
 
   /// Undoes `stored`. Nil if the record lacks the headers.

@@ -16,6 +16,7 @@ struct GroupWriter {
   private let limits: GroupLimits
   private let kafkaGroups: KafkaGroupTable
   private let defaultStart: UInt64
+  private let erasures: Erasures
 
   /// - Parameter builder: a new one, which continues `state`.
   init(_ builder: EntryBuilder, after state: ReplicatedState, limits: GroupLimits) {
@@ -25,6 +26,7 @@ struct GroupWriter {
     )
     logs = state.logs
     defaultStart = state.start.offset
+    erasures = state.erasures
   }
 
   var logTime: UInt64 { builder.logTime }
@@ -216,7 +218,8 @@ struct GroupWriter {
 
   private func take(_ redrive: GroupRedrive, _ edit: inout GroupEdit) throws(GroupRefusal) -> UInt64
   {
-    var (change, count): (LetterChange, UInt64) = try letterPlan(of: edit.group).taking(redrive)
+    var (change, count): (LetterChange, UInt64) = try letterPlan(of: edit.group).taking(
+      redrive, in: logs)
     if Mutant.groupRedrivesTwice.isOn { change.removed = [] }
     edit.changeLetters(change)
     return count
@@ -242,6 +245,11 @@ struct GroupWriter {
         isWritable = builder.mayCreate(subject, name) && builder.refusalOfNewLog(by: subject) == nil
       }
       if isRemoved || !isWritable { commit.steps[place].record?.letter = nil }
+      if letter.record.hasNullValue, let id = logs.id(of: record.log),
+        erasures.tombstones(in: id).contains(record.offset)
+      {
+        commit.steps[place].record?.letter?.dropKey()
+      }
     }
   }
 

@@ -1,4 +1,5 @@
 import ClusterProtocol
+import CommitLog
 package import LogState
 
 /// Decides how a group's lists of dead letters change, and keeps them within their limits.
@@ -35,11 +36,13 @@ struct LetterPlan {
     guard changed.runCount <= max(limit, letters.runCount) else { throw .tooManyRuns(limit: limit) }
   }
 
-  /// Returns the change, and the number of letters that it takes.
-  func taking(_ redrive: GroupRedrive) throws(GroupRefusal) -> (LetterChange, UInt64) {
+  /// Returns the change, and the number of letters that it takes, without those that are removed from their logs.
+  func taking(_ redrive: GroupRedrive, in logs: LogTable) throws(GroupRefusal) -> (
+    LetterChange, UInt64
+  ) {
     var taken: [LetterRun] = []
     switch redrive.choice {
-    case .all(let logs): taken = live.filter { logs.contains($0.log) }
+    case .all(let ids): taken = live.filter { ids.contains($0.log) }
     case .offsets(let offsets, let log):
       for offset in offsets.sorted() {
         guard offset < .max else { throw .notALetter(offset: offset) }
@@ -59,15 +62,22 @@ struct LetterPlan {
     var change: LetterChange = LetterChange()
     change.removed = letters.waiting.subtracting(kept).numbers
     if !redrive.discards { change.queued = taken.numbers }
-    return (change, taken.letterCount)
+    let removed: UInt64 = taken.reduce(0) {
+      $0 + (logs[id: $1.log]?.removed.count(in: $1.offsets) ?? 0)
+    }
+    return (change, taken.letterCount - removed)
   }
 }
 
 extension GroupRedrive {
   /// How many letters this would take now. Throws what the coordinator would.
-  package func count(in group: ConsumerGroup, of groups: GroupTable, start: (UInt64) -> UInt64?)
+  package func count(
+    in group: ConsumerGroup, of groups: GroupTable, _ logs: LogTable, start: (UInt64) -> UInt64?
+  )
     throws(GroupRefusal) -> UInt64
   {
-    try LetterPlan(group.letters, totalRuns: groups.totals.letterRuns, start: start).taking(self).1
+    try LetterPlan(group.letters, totalRuns: groups.totals.letterRuns, start: start).taking(
+      self, in: logs
+    ).1
   }
 }

@@ -83,9 +83,9 @@ function planErasure(log, { by, term, sweep }) {
   }
   async function run() {
     const { records = 0, erasure, advice, unconfirmed } = await call("Logs/Erase", { ...request, allowIncomplete: true });
-    const sweep = `Erasure ${erasure.id} removes the bytes by ${timeText(erasure.deadlineUnixNano)}${erasure.remains ? `, but ${erasure.remains}` : ""}.`;
+    const sweep = `Erasure ${erasure.id} removes the bytes by ${timeText(erasure.deadlineUnixNano)}${erasure.remains && !advice ? `, but ${erasure.remains}` : ""}.`;
     const done = `${plural(+records, "record")} erased. ${sweep}`;
-    if (advice) throw Object.assign(refusal(`the erasure is complete where it can be, but ${advice.join("; and ")}`), { done });
+    if (advice) throw Object.assign(refusal(`erasure ${erasure.id} has done what it can, but ${advice.join("; and ")}`), { done });
     if (unconfirmed) throw Object.assign(refusal(`${unconfirmed.join(", ")} may serve them until catching up`), { done });
     return done;
   }

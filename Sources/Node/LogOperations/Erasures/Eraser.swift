@@ -69,12 +69,16 @@ struct Eraser {
     var response: EraseResponse = EraseResponse()
     var found: [ErasureFinding] = try await finder.find()
     if request.dryRun {
-      for finding in found { counts[finding.target.shownName] = finding.count }
+      for finding in found {
+        counts[finding.target.shownName, default: 0] += UInt64(finding.jobs.count)
+      }
+      _ = steps(for: found)
     } else {
+      // The erasure also stores that it is incomplete, which the last search may have shown.
       repeat {
         try await makePass(over: found)
         found = try await finder.find()
-      } while !found.isEmpty
+      } while !found.isEmpty || !step.isIncomplete && !finder.remains.isEmpty
       response.unconfirmed = await core.cluster.servers(behind: lastEntry)
     }
     if var state = erasure {
@@ -146,6 +150,7 @@ struct Eraser {
   private mutating func remove(_ found: [ErasureFinding]) async throws(OperationError) {
     for finding in found where !finding.jobs.isEmpty { try await purge(finding) }
     let steps: [Step] = steps(for: found)
+    step.isIncomplete = !finder.remains.isEmpty
     step.growth = steps.reduce(0) { $0 + $1.growth }
     for (marks, growth) in steps {
       step.marks = marks
@@ -189,17 +194,22 @@ struct Eraser {
   /// Divides the records among entries, and counts those that nothing else has removed meanwhile.
   private mutating func steps(for found: [ErasureFinding]) -> [Step] {
     var (steps, bytes): ([Step], Int) = ([([], 0)], 0)
+    var changed: [UInt64: NamedLog] = [:]
     for finding in found {
-      guard var log = core.runner.log(id: finding.target.id), !log.isQueue else { continue }
+      guard var log = changed[finding.target.id] ?? core.runner.log(id: finding.target.id),
+        !log.isQueue
+      else { continue }
+      defer { changed[log.id] = log }
       let chunks: [DeletionVector] = finding.chunks
       for (place, chunk) in chunks.enumerated() {
         var marks: ErasureStep.Marks = ErasureStep.Marks(log: log.id, chunk)
         marks.terms = finding.terms
+        marks.tombstones = finding.tombstoneCount(in: chunk)
         // A log gets its tombstones once, after the last record that has to go.
         if place == chunks.count - 1 {
           marks.missed = finding.missed
           if finder.ends[log.id] == nil, !request.keys.isEmpty {
-            marks.keys = finding.lastOfKeys.sorted { $0.value < $1.value }.map(\.key)
+            marks.keys = finding.lastOfKeys.sorted { $0.value.offset < $1.value.offset }.map(\.key)
           }
         }
         if place > 0 || bytes > 0 && bytes + marks.bytes > Self.stepBytes {
@@ -208,7 +218,8 @@ struct Eraser {
         }
         let before: DeletionVector = log.removed
         log.remove(chunk)
-        counts[finding.target.shownName, default: 0] += log.removed.count - before.count
+        counts[finding.target.shownName, default: 0] +=
+          max(log.removed.count - before.count, marks.tombstones) - marks.tombstones
         steps[steps.count - 1].marks.append(marks)
         steps[steps.count - 1].growth += log.removed.encodedBytes - before.encodedBytes
         bytes += marks.bytes

@@ -3,7 +3,6 @@ import CommitLog
 import Indexing
 import LogAPI
 import LogState
-import Maintenance
 import Protobuf
 import ReplicaAccess
 import Replication
@@ -12,8 +11,9 @@ import Terms
 /// Finds what one call of Erase has to remove, pass by pass. A pass searches only what the earlier ones have not.
 ///
 /// A letter has the key and tags of its record, and names the log and offset of that record in its headers. So a request with
-/// terms finds letters like other records, and only checks where they come from. A request with offsets reads all letters. Those
-/// that it finds may have letters of their own, so their offsets join the request's, and the logs with such letters are read again.
+/// terms finds letters like other records, and only checks where they come from. Records that go for another cause, such as their
+/// offsets, are *origins*, and all letters are read to find theirs. Those letters become origins too, so the logs with letters are
+/// read again until that adds none.
 struct ErasureFinder {
   private let call: MethodCall
   private let request: EraseRequest
@@ -22,7 +22,7 @@ struct ErasureFinder {
   private var searched: [UInt64: UInt64] = [:]
   /// By the id of the log: up to where it has to be searched, if not to its end.
   var ends: [UInt64: UInt64] = [:]
-  /// For a request with offsets, by the name of the log: the records whose letters go.
+  /// By the name of the log.
   private var origins: [String: DeletionVector] = [:]
   /// By the place of a term: how many records have it.
   private var counts: [UInt64]
@@ -50,33 +50,40 @@ struct ErasureFinder {
     guard !request.deleted else { return [] }
     // The routes must not be older than the logs.
     let state: CommittedLogs = core.runner.logs
-    guard let (routes, queues) = await core.runner.readState({ ($0.knownLetterRoutes, $0.queues) })
+    guard
+      let (routes, queues, erasures) = await core.runner.readState({
+        ($0.knownLetterRoutes, $0.queues, $0.erasures)
+      })
     else { throw OperationError(.noLeader) }
     let scope: ErasureScope = try ErasureScope(request.log, in: state, routes, for: call.caller)
     if !request.offsets.isEmpty, origins.isEmpty { try await noteOffsets(in: scope) }
     remains.deny(scope.denied, to: call.caller, among: request.log)
-    var found: [UInt64: ErasureFinding] = [:]
-    var pending: ArraySlice<ErasureScope.Target> = scope.targets[...]
-    while let target = pending.popFirst() {
-      let finding: ErasureFinding = try await search(target, in: scope, state)
-      found[target.id] = finding
-      guard terms.isEmpty, addOrigins(of: finding) else { continue }
-      let holders: [UInt64] = scope.letterLogs[target.name] ?? []
-      pending += scope.targets.filter { holders.contains($0.id) && found[$0.id] != nil }
+    var found: [UInt64: [ErasureFinding]] = [:]
+    var pending: [ErasureScope.Target] = scope.targets
+    while !pending.isEmpty {
+      var hasNewOrigins: Bool = false
+      for target in pending where !unsearched(of: target).isEmpty {
+        var finding: ErasureFinding = ErasureFinding(in: target)
+        if target.log?.compacts == true { finding.tombstones = erasures.tombstones(in: target.id) }
+        try await search(for: &finding, in: scope, state)
+        let all: [ErasureFinding] =
+          request.keys.isEmpty ? try await EarlierValues.around(finding, state, call) : [finding]
+        found[target.id] = all.filter { !$0.isEmpty }
+        guard all.count > 1 || !origins.isEmpty else { continue }
+        for each in all where addOrigins(of: each) { hasNewOrigins = true }
+      }
+      pending = hasNewOrigins ? scope.targets.filter(scope.mayHaveLetters) : []
     }
-    var removable: [ErasureFinding] = []
     for target in scope.targets {
       searched[target.id] = unsearched(of: target).upperBound
       if target.isNamed, let queue = queues[target.id] { noteSchedules(of: queue, in: target) }
-      guard var finding = found[target.id], !finding.isEmpty else { continue }
-      guard target.isPermitted, let log = target.log else {
-        remains.leave(finding, for: call.caller)
-        continue
-      }
-      if request.keys.isEmpty { try await addOlderValues(to: &finding, in: log) }
-      removable.append(finding)
     }
-    return removable
+    return scope.targets.flatMap { found[$0.id] ?? [] }.filter { finding in
+      for (place, count) in finding.matches { counts[place] += count }
+      let isRemovable: Bool = finding.target.isPermitted && finding.target.log != nil
+      if !isRemovable { remains.leave(finding, for: call.caller) }
+      return isRemovable
+    }
   }
 
   private func unsearched(of target: ErasureScope.Target) -> Range<UInt64> {
@@ -84,31 +91,33 @@ struct ErasureFinder {
     return start..<max(start, ends[target.id] ?? target.applied.offsets.upperBound)
   }
 
-  private mutating func search(
-    _ target: ErasureScope.Target, in scope: ErasureScope, _ state: CommittedLogs
-  ) async throws(OperationError) -> ErasureFinding {
+  private func search(
+    for finding: inout ErasureFinding, in scope: ErasureScope, _ state: CommittedLogs
+  )
+    async throws(OperationError)
+  {
+    let target: ErasureScope.Target = finding.target
     let range: Range<UInt64> = unsearched(of: target)
-    let own: DeletionVector = (target.isNamed ? origins[target.name] : nil) ?? DeletionVector()
+    let own: DeletionVector = (terms.isEmpty ? origins[target.name] : nil) ?? DeletionVector()
+    let readsLetters: Bool = !origins.isEmpty && scope.mayHaveLetters(target)
     let search: ErasureSearch =
-      terms.isEmpty && !scope.mayHaveLetters(target)
+      terms.isEmpty && !readsLetters
       ? ErasureSearch(
         offsets: own.runs().map { $0.offsets.clamped(to: range) }.filter { !$0.isEmpty })
-      : ErasureSearch(terms, in: range, of: target.applied)
-    var finding: ErasureFinding = ErasureFinding(in: target)
-    guard !range.isEmpty else { return finding }
+      : ErasureSearch(readsLetters ? TermSet() : terms, in: range, of: target.applied)
     try await search.run(in: target.id, call) { hit in
-      let isWanted: Bool =
-        terms.isEmpty
-        ? own.contains(hit.offset) || isLetterOfOrigins(hit, state)
-        : target.isNamed || scope.mayBeCopy(hit)
-      guard isWanted else { return }
+      let places: [Int] = places(ofTermsIn: hit)
+      guard
+        !places.isEmpty && (target.isNamed || scope.mayBeCopy(hit)) || own.contains(hit.offset)
+          || readsLetters && isLetterOfOrigins(hit, state)
+      else { return }
       finding.add(hit)
-      countTerms(of: hit)
+      guard !finding.tombstones.contains(hit.offset) else { return }
+      for place in places { finding.matches[place, default: 0] += 1 }
     }
-    return finding
   }
 
-  private mutating func countTerms(of hit: ErasureSearch.Hit) {
+  private func places(ofTermsIn hit: ErasureSearch.Hit) -> [Int] {
     var places: [Int] = []
     hit.withContent { content in
       RecordTerm.forEach(in: content) { kind, bytes in
@@ -117,10 +126,10 @@ struct ErasureFinder {
         }
       }
     }
-    for place in places { counts[place] += 1 }
+    return places
   }
 
-  // MARK: Offsets
+  // MARK: Origins
 
   private mutating func noteOffsets(in scope: ErasureScope) async throws(OperationError) {
     try await core.requirePartition(named: request.log)
@@ -148,44 +157,7 @@ struct ErasureFinder {
     }
   }
 
-  // MARK: Compacted logs and schedules
-
-  /// If a key's latest record goes without a tombstone, its earlier ones have to go too, or one of them would be current again.
-  /// A tombstone would not do, because it could replace a value that arrives meanwhile.
-  private func addOlderValues(to finding: inout ErasureFinding, in log: NamedLog)
-    async throws(OperationError)
-  {
-    var latest: [[UInt8]: UInt64] = finding.lastOfKeys
-    func search(_ range: Range<UInt64>, _ take: (ErasureSearch.Hit, [UInt8]) -> Void)
-      async throws(OperationError)
-    {
-      guard !latest.isEmpty, !range.isEmpty else { return }
-      let keys: TermSet = TermSet(latest.keys.map { RecordTerm(.key, $0) })
-      try await ErasureSearch(keys, in: range, of: finding.target.applied).run(in: log.id, call) {
-        if let key = $0.withContent(keys.firstMatch)?.bytes { take($0, key) }
-      }
-    }
-    try await search(min(latest.values.min() ?? 0, log.stableEnd)..<log.stableEnd) { hit, key in
-      if hit.offset > latest[key] ?? .max { latest[key] = nil }
-    }
-    guard let last = latest.values.max() else { return }
-    let erased: DeletionVector = finding.records
-    var older: ErasureFinding = ErasureFinding(in: finding.target)
-    var hasReplaced: Bool = log.offsets.lowerBound > 0 || log.removed.overlaps(0..<last)
-    try await search(0..<last) { hit, key in
-      guard hit.offset < latest[key] ?? 0 else { return }
-      hasReplaced = true
-      if !erased.contains(hit.offset) { older.add(hit) }
-    }
-    finding.prepend(older)
-    guard hasReplaced else { return }
-    let position: UInt64 = try await core.scans.run(for: call.caller.subject) { attempt in
-      Result { () throws(CommitLogError) in
-        try attempt.readers.logReader.deletedEnd(before: last + 1, of: log)
-      }
-    }.mapError(core.failure(of:)).get()
-    finding.missed = MissedChange(of: log.id, end: last + 1, position: position)
-  }
+  // MARK: Schedules
 
   /// A schedule has a record of its own, and goes on to add copies of it.
   private mutating func noteSchedules(of queue: QueueState, in target: ErasureScope.Target) {

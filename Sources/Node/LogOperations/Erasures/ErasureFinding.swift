@@ -14,12 +14,16 @@ struct ErasureFinding {
 
   let target: ErasureScope.Target
   /// If the log is compacted and the request names it: for each key, the last of these records that has it.
-  private(set) var lastOfKeys: [[UInt8]: UInt64] = [:]
+  private(set) var lastOfKeys: [[UInt8]: (offset: UInt64, logTime: UInt64)] = [:]
   /// Collected only in an indexed log, whose guards need them.
   private(set) var terms: ErasedTerms
   /// Only in a queue.
   private(set) var jobs: [JobChangeStep.Candidate] = []
   var missed: MissedChange?
+  /// By the place of a term of the request: how many of the records have it.
+  var matches: [Int: UInt64] = [:]
+  /// Those of earlier erasures in this log. They go like other records, but do not count.
+  var tombstones: DeletionVector = DeletionVector()
   private var full: [DeletionVector] = []
   private var runs: [DeletionVector.Run] = []
   private let queue: QueueSettings?
@@ -30,12 +34,11 @@ struct ErasureFinding {
     queue = target.log?.settings.queue
   }
 
-  /// The records, in the order in which they have to go.
+  /// The records, in the order of their offsets.
   var chunks: [DeletionVector] { runs.isEmpty ? full : full + [DeletionVector(runs)] }
   var isEmpty: Bool { runs.isEmpty && full.isEmpty }
-  var count: UInt64 { chunks.reduce(0) { $0 + $1.count } }
   /// The offset after the last record.
-  var end: UInt64 { chunks.map(\.end).max() ?? 0 }
+  var end: UInt64 { chunks.last?.end ?? 0 }
 
   var records: DeletionVector {
     chunks.reduce(into: DeletionVector()) { $0.add($1, in: 0..<UInt64.max) }
@@ -50,7 +53,7 @@ struct ErasureFinding {
       if keepsKeys || target.applied.isIndexed {
         RecordTerm.forEach(in: content) { kind, bytes in
           terms.add(kind, bytes)
-          if keepsKeys, kind == .key { lastOfKeys[[UInt8](bytes)] = hit.offset }
+          if keepsKeys, kind == .key { lastOfKeys[[UInt8](bytes)] = (hit.offset, hit.logTime) }
         }
       }
       guard let queue else { return }
@@ -62,10 +65,8 @@ struct ErasureFinding {
     }
   }
 
-  /// Adds the older values of some keys. They go first, so that none of them is its key's latest for a moment.
-  mutating func prepend(_ older: ErasureFinding) {
-    full = older.chunks + full
-    terms.add(older.terms)
+  func tombstoneCount(in chunk: DeletionVector) -> UInt64 {
+    tombstones.runs().reduce(0) { $0 + chunk.count(in: $1.offsets) }
   }
 
   /// Drops the records from this offset on.

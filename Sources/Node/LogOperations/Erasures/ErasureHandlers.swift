@@ -73,6 +73,9 @@ extension MethodCall {
     if (shown + finished).contains(where: \.leavesVersions) || isForgotten && keepsVersions {
       response.remains = ErasureInfo.oldVersions
     }
+    if request.id != 0, let own = (shown + finished).first {
+      response.remains = ErasureInfo(own).remains
+    }
     if request.finished { shown = (shown + finished).sorted { $0.id < $1.id } }
     response.more = shown.count > Self.erasuresInPage
     response.erasures = shown.prefix(Self.erasuresInPage).map { (erasure) -> ErasureInfo in
@@ -98,7 +101,12 @@ extension ErasureInfo {
     deadlineUnixNano = erasure.deadline
     finishedUnixNano = erasure.finished
     isSweeping = erasure.sweep > 0 && erasure.finished == 0
-    if erasure.leavesVersions { remains = Self.oldVersions }
+    let causes: [String?] = [
+      erasure.isIncomplete
+        ? "it is incomplete, so only another erasure removes the records that it has left" : nil,
+      erasure.leavesVersions ? Self.oldVersions : nil,
+    ]
+    remains = causes.compactMap { $0 }.joined(separator: "; and ")
   }
 }
 

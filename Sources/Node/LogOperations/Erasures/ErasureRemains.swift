@@ -14,6 +14,7 @@ struct ErasureRemains {
 
   private var items: [Cause: (logs: [String], advice: String)] = [:]
 
+  var isEmpty: Bool { items.isEmpty }
   var logs: [String] { Array(Set(items.values.flatMap(\.logs)).sorted().prefix(Self.maxShown)) }
 
   var advice: [String] {
@@ -36,14 +37,14 @@ struct ErasureRemains {
     )
   }
 
-  /// Notes records in the default log, or letters in a log that the caller may not truncate.
+  /// Notes records in the default log, or in a log that the caller may not truncate.
   mutating func leave(_ finding: ErasureFinding, for caller: Requester) {
     let name: String = finding.target.shownName
     let advice: String =
       finding.target.isPermitted
       ? "the log default has such records, and cannot lose single ones: `distlog-client log truncate default --before "
         + "\(finding.end)` deletes them with all earlier ones. Then erase again"
-      : "dead letters of such records remain in \(name): \(caller.subject) lacks the right `truncate` there"
+      : "dead letters or earlier values of such records remain in \(name): \(caller.subject) lacks the right `truncate` there"
     items[.records(log: finding.target.id)] = ([name], advice)
   }
 

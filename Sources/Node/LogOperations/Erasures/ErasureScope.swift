@@ -16,15 +16,22 @@ struct ErasureScope {
     /// Whether the caller may truncate it.
     let isPermitted: Bool
 
+    /// Nil if the log is deleted.
+    init?(_ id: UInt64, in state: CommittedLogs, isNamed: Bool, for caller: Requester) {
+      guard let applied = state.applied(id) else { return nil }
+      self.applied = applied
+      self.isNamed = isNamed
+      log = state.named[id: id]
+      name = log?.name ?? LogName.default
+      isPermitted = caller.permits("truncate", name)
+    }
+
     var id: UInt64 { applied.id }
     /// The name by which a client can use its offsets.
     var shownName: String { LogName.explicit(name, among: log?.partitions ?? 0) }
   }
 
-  /// Each log comes after one whose letters it may have.
   private(set) var targets: [Target] = []
-  /// By the name of a target: the ids of the logs that may have its letters.
-  private(set) var letterLogs: [String: [UInt64]] = [:]
   /// Those that the request names and that have records, but which the caller may not truncate. They are not searched, because
   /// the result would tell whose records they have.
   private(set) var denied: [String] = []
@@ -38,12 +45,7 @@ struct ErasureScope {
   {
     self.pattern = pattern
     func target(_ id: UInt64, isNamed: Bool) -> Target? {
-      guard let applied = state.applied(id) else { return nil }
-      let log: NamedLog? = state.named[id: id]
-      let name: String = log?.name ?? LogName.default
-      return Target(
-        name: name, applied: applied, log: log, isNamed: isNamed,
-        isPermitted: caller.permits("truncate", name))
+      Target(id, in: state, isNamed: isNamed, for: caller)
     }
     let named: [Target] = Self.ids(of: pattern, in: state).compactMap { target($0, isNamed: true) }
     targets = named.filter(\.isPermitted)
@@ -67,9 +69,7 @@ struct ErasureScope {
     var known: Set<UInt64> = Set(named.map(\.id))
     var sources: ArraySlice<String> = [pattern]
     while let source = sources.popFirst() {
-      let ids: [UInt64] = routes.logs(withLettersOf: source)
-      letterLogs[source] = ids
-      for holder in ids.compactMap({ target($0, isNamed: false) })
+      for holder in routes.logs(withLettersOf: source).compactMap({ target($0, isNamed: false) })
       where holders.insert(holder.name).inserted {
         sources.append(holder.name)
         if known.insert(holder.id).inserted { targets.append(holder) }
@@ -95,12 +95,12 @@ struct ErasureScope {
 
   func mayHaveLetters(_ target: Target) -> Bool { holders.contains(target.name) }
 
-  /// Whether a record is a letter that may be a copy of a record in the logs that the request names. A letter remembers only two
-  /// logs, so one that has passed more letter logs counts.
+  /// Whether a record is a letter that may be a copy of a record in the logs that the request names. A letter of 2.0 remembers
+  /// only two logs, so one counts that may have passed more.
   func mayBeCopy(_ hit: ErasureSearch.Hit) -> Bool {
     let origins: [(log: String, offset: UInt64)] = hit.origins
     return origins.contains { isNamed($0.log) && !denied.contains($0.log) }
-      || origins.dropFirst().contains { holders.contains($0.log) }
+      || origins.count == 2 && holders.contains(origins[1].log)
   }
 
   /// Whether the request names a log, which may no longer exist.

@@ -268,7 +268,7 @@ struct GroupChanges {
     let state: CommittedLogs = core.runner.logs
     do {
       return RedrivePreview(
-        count: try redrive.count(in: group, of: state.groups, start: state.start))
+        count: try redrive.count(in: group, of: state.groups, state.named, start: state.start))
     } catch {
       throw OperationError(error, of: name)
     }

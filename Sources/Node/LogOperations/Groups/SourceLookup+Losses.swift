@@ -9,7 +9,9 @@ extension SourceLookup {
   /// each log with such records counts as one. A read of the lowest slot reports the same losses.
   func lost(of group: ConsumerGroup) throws(CommitLogError) -> UInt64 {
     let lowest: UInt64 = group.lowestPosition
-    guard source.log == nil else { return max(lowest, try start()) - lowest }
+    let missed: UInt64 = UInt64(
+      state.missedChanges(of: source, since: group.startedAsOf).count { $0.end > lowest })
+    guard source.log == nil else { return max(lowest, try start()) - lowest + missed }
     let deletions: DeletionTable = state.deletions
     let since: UInt64 = max(group.startedAsOf, GroupPosition.index(lowest))
     let deleted: [DeletedLog] =
@@ -20,7 +22,7 @@ extension SourceLookup {
     where state.named.name(of: id).map(source.contains) == true {
       if try hasDeletedRecords(id, from: lowest) { count += 1 }
     }
-    return UInt64(count)
+    return UInt64(count) + missed
   }
 
   /// Whether a log's last deleted record is at `position` or later. If only its entry is known, it counts as the first there.
@@ -32,5 +34,19 @@ extension SourceLookup {
     let least: UInt64 = GroupPosition.of(index: index, record: 1)
     guard least <= position, index == GroupPosition.index(position) else { return least > position }
     return try reader.deletedEnd(of: id, in: index, .init(state)) ?? least > position
+  }
+}
+
+extension CommittedLogs {
+  /// The changes that erasures have taken from a group which has started as of this entry, each with the group's position after
+  /// it: see `MissedChange`.
+  func missedChanges(of source: GroupSource, since index: UInt64) -> [(log: String, end: UInt64)] {
+    deletions.missed.compactMap { change in
+      let end: UInt64 = source.log == nil ? change.position : change.end
+      guard change.since > index, end > 0, let name = named.name(of: change.log),
+        source.log.map({ $0 == change.log }) ?? source.contains(name)
+      else { return nil }
+      return (name, end)
+    }
   }
 }

@@ -1,5 +1,5 @@
 import ClusterProtocol
-package import CommitLog
+import CommitLog
 import ReplicaAccess
 package import LogAPI
 import Replication
@@ -10,23 +10,6 @@ import Terms
 ///
 /// What is left to read lies between `next` and the stop. A backward read takes its records from the stop's side, and lowers the stop.
 package final class LogSource: ReadSource {
-  package enum Records {
-    /// Borrowed, as they are stored.
-    case stored(RecordRun)
-    /// Those that passed the filter.
-    case filtered([FilteredRecord])
-  }
-
-  package struct Batch {
-    package let records: Records
-    package let position: Position
-    /// As `LogSource.resumeOffset`: after the last record examined, or the read's end if only removed offsets follow.
-    package let next: UInt64
-    /// These two are as in `LogSource`, and only set for filtered records.
-    package var `guard`: Guard?
-    package var isComplete: Bool = false
-  }
-
   /// What a response says about the log.
   package struct Position {
     package let offsets: Range<UInt64>
@@ -261,6 +244,9 @@ package final class LogSource: ReadSource {
     case .offset(let offset): stop(at: offset)
     }
     if request.isBackward { stop(at: end) }
+    if log.compacts, request.extent == .stream, !request.isBackward {
+      missedChanges = MissedChangeWatch(asOf: core.runner.logs.index)
+    }
     switch start {
     case .earliest, .oldestKept: seek(to: log.offsets.lowerBound)
     case .end, .tail(0): seek(to: request.startsAfterOpen ? end : log.stableEnd)
@@ -290,9 +276,7 @@ package final class LogSource: ReadSource {
     case .cursor(let name): return findCursor(name)
     }
     isFromStart = !request.isBackward && (start == .earliest || start == .oldestKept || next == 0)
-    if log.compacts, request.extent == .stream, !request.isBackward {
-      missedChanges = MissedChangeWatch(asOf: core.runner.logs.index, isFresh: isFromStart)
-    }
+    if isFromStart { missedChanges?.beginsAtStart() }
     followsRetention = start == .oldestKept || start == .earliest && filter != nil
     return .more
   }
@@ -487,19 +471,5 @@ package final class LogSource: ReadSource {
 
   package func stopWaiting(_ waiter: any TailWaiter) {
     context.loop.logWaiters.stopWaiting(waiter, for: log.id)
-  }
-}
-
-extension LogSource.Batch {
-  /// Passes the records of a read without a filter to `body`.
-  package func forEachStored(_ body: (_ offset: UInt64, RecordView) -> Void) {
-    guard case .stored(let run) = records else { preconditionFailure("the read has a filter") }
-    for stored in StoredRecords(run) {
-      guard let record = RecordView(stored: stored.content) else {
-        preconditionFailure(
-          "the verified record \(stored.offset) of log \(position.logID) is malformed")
-      }
-      body(stored.offset, record)
-    }
   }
 }

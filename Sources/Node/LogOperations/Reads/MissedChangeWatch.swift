@@ -8,14 +8,13 @@ struct MissedChangeWatch {
   /// The last entry whose removals were looked at.
   private var index: UInt64
   /// The entry as of which the read began with the log's first record; 0 if the reader may have read earlier ones before.
-  private let freshAsOf: UInt64
+  private var freshAsOf: UInt64 = 0
   /// The size of the log's deletion vector at the last look. Most reads need no other comparison.
   private var removedCount: UInt64?
 
-  init(asOf index: UInt64, isFresh: Bool) {
-    self.index = index
-    freshAsOf = isFresh ? index : 0
-  }
+  init(asOf index: UInt64) { self.index = index }
+
+  mutating func beginsAtStart() { freshAsOf = index }
 
   /// The end of a change that was removed since the last call, and that lies ahead of the offset `next`.
   mutating func missedEnd(in log: LogHandle, from next: UInt64, _ runner: any ReplicaAccess)

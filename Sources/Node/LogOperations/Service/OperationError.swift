@@ -76,7 +76,7 @@ package indirect enum OperationError: Error, Sendable {
       reason: .offsetTruncated,
       "an erasure has removed offset \(end - 1) of the log \"\(log)\" before this reader got it, so the reader may keep "
         + "a value that is gone: clear what it has read, and read the log from its start",
-      metadata: [("offset", "\(end - 1)"), ("log", log)])
+      metadata: [("offset", "\(end - 1)"), ("log", log), ("cause", "erased")])
   }
 
   package static func noSuchCursor(_ name: String) -> Self { .cursor(.notFound, name: name) }

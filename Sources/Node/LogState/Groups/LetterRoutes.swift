@@ -43,17 +43,22 @@ package struct LetterRoutes: Sendable, Equatable {
     }
   }
 
-  mutating func add(_ source: GroupSource, to log: UInt64) {
+  mutating func add(_ source: GroupSource, to log: UInt64) { add(Set(source.patterns), to: log) }
+
+  private mutating func add(_ patterns: Set<String>, to log: UInt64) {
     let known: Set<String> = sources[log] ?? []
-    guard !known.contains("*"), !known.isSuperset(of: source.patterns) else { return }
-    var all: Set<String> = known.union(source.patterns)
+    guard !known.contains("*"), !known.isSuperset(of: patterns) else { return }
+    var all: Set<String> = known.union(patterns)
     if patternCount + all.count - known.count > Self.maxPatterns { all = ["*"] }
     patternCount += all.count - known.count
     sources[log] = all
   }
 
-  mutating func remove(_ log: UInt64) {
-    patternCount -= sources.removeValue(forKey: log)?.count ?? 0
+  /// Forgets a deleted log. The logs with letters of its letters take over its sources.
+  mutating func remove(_ log: UInt64, named name: String) {
+    guard let patterns = sources.removeValue(forKey: log) else { return }
+    patternCount -= patterns.count
+    for heir in logs(withLettersOf: name) { add(patterns, to: heir) }
   }
 
   /// Whether two patterns may stand for the same log. All partitions of a topic count as one.

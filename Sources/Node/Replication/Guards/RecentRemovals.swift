@@ -16,10 +16,6 @@ package struct ErasedTerms: Sendable {
     hashes?.insert(RecentTerms.hash(kind, bytes))
     if hashes?.count ?? 0 > Self.limit { hashes = nil }
   }
-
-  package mutating func add(_ other: ErasedTerms) {
-    hashes = other.hashes.flatMap { hashes?.union($0) }
-  }
 }
 
 /// What this leader knows about the records that have left indexed logs, so that a guard outlasts the removal of other people's

@@ -63,6 +63,24 @@ extension RealServerTests {
     withExtendedLifetime(server) {}
   }
 
+  @Test func `an erasure that leaves records throws, after it has erased the others`() async throws
+  {
+    let server = try await RealServer()
+    let client = try await Self.indexed("people", on: server)
+    for log in ["people", "default"] {
+      try await client.produce([Record("-", key: "ada")], to: log)
+    }
+    let preview = try await client.erase("*", keys: ["bob", "ada"], dryRun: true)
+    #expect(preview.matches == [0, 2] && preview.skipped == ["default"])
+    #expect(
+      await Self.reason { _ = try await client.erase("*", keys: ["ada"]) } == "ERASURE_INCOMPLETE")
+    #expect(try await client.history(keys: ["ada"], in: "people").records.isEmpty)
+    await #expect(throws: DistlogError.self) {
+      try await client.erase("people", keys: ["ada"], tags: ["Address"])
+    }
+    withExtendedLifetime(server) {}
+  }
+
   @Test func `a duplicate by ids has its offsets, and uses no sequence number`() async throws {
     let server = try await RealServer()
     let client = try await Self.indexed("one", "two", on: server)

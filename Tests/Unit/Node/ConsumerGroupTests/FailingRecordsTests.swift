@@ -220,8 +220,8 @@ import Testing
     #expect(
       letters.runCount == 16 && letters.forgotten == 12 && letters.waiting[0].offsets == 40..<43)
     #expect(throws: GroupRefusal.tooManyRuns(limit: 16)) {
-      try plan.taking(GroupRedrive(.offsets([41], log: 1)))
+      try plan.taking(GroupRedrive(.offsets([41], log: 1)), in: LogTable())
     }
-    #expect(try plan.taking(GroupRedrive(.all(logs: [1]))).1 == 48)
+    #expect(try plan.taking(GroupRedrive(.all(logs: [1])), in: LogTable()).1 == 48)
   }
 }

@@ -40,13 +40,8 @@ struct SlotScan: Sendable {
 
   /// The changes that erasures have taken from the group, wherever they lie: see `MissedChange`. A shared chunk may be older.
   var missedChanges: [SlotChunk.Loss] {
-    let logs: CommittedLogs = core.runner.logs
-    return logs.deletions.missed.compactMap { (change) -> SlotChunk.Loss? in
-      let end: UInt64 = source.log == nil ? change.position : change.end
-      guard change.since > key.startedAsOf, end > 0, let name = logs.named.name(of: change.log),
-        source.log.map({ $0 == change.log }) ?? source.contains(name)
-      else { return nil }
-      return .init(positions: end - 1..<end, log: name, cause: .truncated)
+    core.runner.logs.missedChanges(of: source, since: key.startedAsOf).map {
+      .init(positions: $0.end - 1..<$0.end, log: $0.log, cause: .truncated)
     }
   }
 
