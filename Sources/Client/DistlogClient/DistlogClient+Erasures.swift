@@ -153,21 +153,19 @@ extension DistlogClient {
   }
 
   /// Returns when no server and no object of the bucket has bytes of this erasure, which can take days. Once the cluster has
-  /// answered, the wait outlasts any outage.
+  /// answered, the wait outlasts any outage. If the erasure has `remains`, that is a warning.
   ///
   /// - Parameters:
   ///   - id: of the erasure.
   ///   - onProgress: gets the erasure's last known state, again and again until it is finished.
-  /// - Returns: as `Erasure.remains`, which is also a warning.
-  @discardableResult
   public func awaitErasure(_ id: UInt64, onProgress: @Sendable (Erasure) -> Void = { _ in })
-    async throws(DistlogError) -> String?
+    async throws(DistlogError)
   {
-    let remains: String? = try await awaitSweep(of: id, onProgress: onProgress)
-    if let remains { warnings.once("erasure \(id) is finished, but \(remains)") }
-    return remains
+    guard let remains = try await awaitSweep(of: id, onProgress: onProgress) else { return }
+    warnings.once("erasure \(id) is finished, but \(remains)")
   }
 
+  /// Returns `Erasure.remains`.
   package func awaitSweep(of id: UInt64, onProgress: @Sendable (Erasure) -> Void)
     async throws(DistlogError) -> String?
   {

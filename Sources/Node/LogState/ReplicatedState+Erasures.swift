@@ -58,7 +58,7 @@ extension ReplicatedState {
       deletions.note(change)
       // A cursor at offset 0 has read no value. Kafka's clients cannot be told.
       for var cursor in cursors.within([change.log: 1..<change.end]) where !cursor.isKafkaOffset {
-        cursor.missedEnd = change.end
+        cursor.missedEnd = max(cursor.missedEnd, change.end)
         cursors.apply(cursor)
       }
     }

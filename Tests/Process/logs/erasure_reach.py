@@ -25,7 +25,7 @@ check = checks.Checks()
 def give_up(client, source, letters, count):
     """A group puts the first records of `source` into `letters`."""
     group = Group(client, f"{source}-{letters}").join(source, slots=1, dead_letter_log=letters)
-    for position in range(count):
+    for position in group.positions()[:count]:
         group.move(position, error="no", never_retry=True)
     return group
 
@@ -65,6 +65,8 @@ def the_letters_of_a_log_go_with_it(cluster):
     equal(counts(erase(client, "orders", keys=[b"dee"], dry_run=True)), {"failed": 1, "hopeless": 1})
     client.create("orders")
     write(client, "orders", *[event(b"new", b"-")] * 4)
+    client.create("late")
+    give_up(client, "hopeless", "late", 3)
     equal(counts(erase(client, "orders", offsets=[3])), {"orders": 1}, "what an offset of the later log reaches")
 
 
@@ -197,7 +199,12 @@ def no_older_value_comes_back_in_a_compacted_log(cluster):
 @check
 def earlier_values_go_in_other_partitions_and_with_their_letters(cluster):
     client = Client(cluster.leader())
-    client.create("grown", compact=pb.TOGGLE_ON, partitions=2)
+    client.create("fixed", compact=pb.TOGGLE_ON, partitions=2)
+    for log in "fixed@0", "fixed@1":
+        write(client, log, event(b"state", b"-"))
+    equal(counts(erase(client, "fixed@1", offsets=[0])), {"fixed@1": 1}, "what goes in a topic that has not grown")
+    client.create("grown", compact=pb.TOGGLE_ON, partitions=1)
+    client.update("grown", partitions=2)
     client.create("grown-failed")
     for log, record in [("grown@0", event(b"ada", b"oldest")), ("grown@1", event(b"ada", b"old")),
                         ("grown@1", event(b"ada", b"new", b"t")), ("grown@0", event(b"bob", b"stays"))]:
@@ -205,8 +212,9 @@ def earlier_values_go_in_other_partitions_and_with_their_letters(cluster):
     group = Group(client, "grown").join("grown", slots=1, dead_letter_log="grown-failed")
     for position in group.positions():
         group.move(position, error="no", never_retry=True)
+    client.truncate("grown@1", 1)
     answer = erase(client, "grown", tags=[b"t"])
-    equal((counts(answer), answer.matches), ({"grown@0": 1, "grown@1": 2, "grown-failed": 3}, [2]))
+    equal((counts(answer), answer.matches), ({"grown@0": 1, "grown@1": 1, "grown-failed": 3}, [2]))
     equal(values(client, "grown@0", "grown@1", "grown-failed"), [[b"stays"], [], [b"stays"]])
 
 
@@ -225,6 +233,21 @@ def a_group_and_a_cursor_that_miss_a_change_are_told(cluster):
         cluster.client("consume", "prices", *reader, code=11, says="cursor set NAME --log prices --to earliest")
     cluster.client("cursor", "set", "unread", "--log", "prices", "--to", "earliest", "--yes")
     equal(cluster.client("consume", "prices", "--cursor", "unread"), b"1\n")
+
+
+@check
+def a_later_erasure_does_not_lower_the_mark_of_a_cursor(cluster):
+    client = Client(cluster.leader())
+    client.create("marks", compact=pb.TOGGLE_ON)
+    write(client, "marks", *(event(key, b"-") for key in (b"x", b"b", b"b", b"a", b"y", b"z", b"a")))
+
+    def commit(offset):
+        return client.cursors.CommitCursor(pb.CommitCursorRequest(log="marks", name="slow", next_offset=offset), timeout=HANG)
+
+    commit(1)
+    for offset in 6, 2:
+        erase(client, "marks", offsets=[offset])
+    equal([commit(offset).lost for offset in (4, 7)], [1, 0])
 
 
 @check

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from .cluster import Cluster, is_temporary
@@ -50,7 +50,7 @@ class ErasureResult:
     """After a dry run: the first logs in which such records would remain."""
     unconfirmed: list[str]
     """The servers that may still serve the records. `erase` raises unless there are none."""
-    matches: dict[str | bytes, int]
+    matches: dict[str | bytes, int] = field(default_factory=dict)
     """The number of records by each key or tag of the call. Empty if the leader runs 2.0."""
 
 

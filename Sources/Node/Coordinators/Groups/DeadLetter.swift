@@ -2,12 +2,15 @@ package import CommitLog
 
 /// A record, and the dead-letter log to which the caller may append it. Knows the headers that a letter gets.
 package struct DeadLetter: Sendable {
+  /// A record that has been copied into a letter, with the time of that letter.
+  package typealias Origin = (log: String, offset: UInt64, time: UInt64)
+
   private static let names: [String] = ["group", "log", "offset", "attempts", "error", "timestamp"]
     .map { "distlog-" + $0 }
   /// A record's own headers of these names, which it has if it is a letter itself, are kept with this suffix.
   private static let suffix: String = "-earlier"
   private static let earlierNames: [String] = names.map { $0 + suffix }
-  /// Says where a record was before those: "orders:17". It has one for each such log.
+  /// Says where a record was before those, as "log:offset:time" of an `Origin`. It has one for each such log.
   private static let passedName: String = "distlog-passed"
   /// The most that these headers, with an error of 1,024 bytes, and storage add to a record.
   private static let addedBytes: Int = 2_048
@@ -43,7 +46,7 @@ package struct DeadLetter: Sendable {
     if case let known = Self.origins(of: record).dropFirst(), let dropped = known.first,
       !known.dropFirst().contains(where: { $0.log == dropped.log })
     {
-      let value: [UInt8] = Array("\(dropped.log):\(dropped.offset)".utf8)
+      let value: [UInt8] = Array("\(dropped.log):\(dropped.offset):\(dropped.time)".utf8)
       letter.headers.insert(Record.Header(name: Self.passedName, value: value), at: 0)
     }
     for place in letter.headers.indices where Self.names.contains(letter.headers[place].name) {
@@ -55,13 +58,17 @@ package struct DeadLetter: Sendable {
   }
 
   /// The record that a letter is a copy of, and then the earlier ones if that is a letter too. Empty for other records.
-  package static func origins(of letter: Record) -> [(log: String, offset: UInt64)] {
+  package static func origins(of letter: Record) -> [Origin] {
     guard let last = original(of: letter) else { return [] }
-    guard let earlier = original(of: last.record) else { return [(last.log, last.record.offset)] }
-    var all: [(log: String, offset: UInt64)] = [last, earlier].map { ($0.log, $0.record.offset) }
+    var all: [Origin] = [(last.log, last.record.offset, letter.timestamp)]
+    guard let earlier = original(of: last.record) else { return all }
+    all.append((earlier.log, earlier.record.offset, last.record.timestamp))
     for header in letter.headers where header.name == passedName {
       let parts: [Substring] = String(decoding: header.value, as: UTF8.self).split(separator: ":")
-      if parts.count == 2, let offset = UInt64(parts[1]) { all.append((String(parts[0]), offset)) }
+      guard parts.count == 3, let offset = UInt64(parts[1]), let time = UInt64(parts[2]) else {
+        continue
+      }
+      all.append((String(parts[0]), offset, time))
     }
     return all
   }

@@ -34,7 +34,10 @@ struct EarlierValues {
     var all: [ErasureFinding] = []
     // A reader may also have a value that the log has lost since.
     var hasEarlier: Bool = log.offsets.lowerBound > 0 || log.removed.overlaps(0..<last)
-    for partition in state.named.partitions(of: log) {
+    let partitions: [NamedLog] = state.named.partitions(of: log)
+    // Unless the topic has grown, a key is in several partitions because each of them is to have its own value.
+    let hasGrown: Bool = partitions.contains { $0.created != log.created }
+    for partition in hasGrown ? partitions : [log] {
       guard
         let target = ErasureScope.Target(partition.id, in: state, isNamed: false, for: call.caller)
       else { continue }
@@ -50,7 +53,9 @@ struct EarlierValues {
       if !earlier.isEmpty { all.append(earlier) }
     }
     var own: ErasureFinding = finding
-    if hasEarlier { own.missed = try await values.change(at: last, of: log) }
+    guard hasEarlier else { return [own] }
+    own.missed = try await values.change(at: last, of: log)
+    own.endedKeys = values.latest.mapValues(\.offset)
     return all + [own]
   }
 

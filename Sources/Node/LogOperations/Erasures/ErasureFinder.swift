@@ -24,6 +24,8 @@ struct ErasureFinder {
   var ends: [UInt64: UInt64] = [:]
   /// By the name of the log.
   private var origins: [String: DeletionVector] = [:]
+  /// By the name of the log, as in `ErasureFinding`. An earlier value may have left its log, and live on in a letter.
+  private var endedKeys: [String: [[UInt8]: UInt64]] = [:]
   /// By the place of a term: how many records have it.
   private var counts: [UInt64]
   /// What the erasure cannot remove.
@@ -69,7 +71,7 @@ struct ErasureFinder {
         let all: [ErasureFinding] =
           request.keys.isEmpty ? try await EarlierValues.around(finding, state, call) : [finding]
         found[target.id] = all.filter { !$0.isEmpty }
-        guard all.count > 1 || !origins.isEmpty else { continue }
+        guard all.last?.endedKeys.isEmpty == false || !origins.isEmpty else { continue }
         for each in all where addOrigins(of: each) { hasNewOrigins = true }
       }
       pending = hasNewOrigins ? scope.targets.filter(scope.mayHaveLetters) : []
@@ -78,7 +80,11 @@ struct ErasureFinder {
       searched[target.id] = unsearched(of: target).upperBound
       if target.isNamed, let queue = queues[target.id] { noteSchedules(of: queue, in: target) }
     }
-    return scope.targets.flatMap { found[$0.id] ?? [] }.filter { finding in
+    // If the call ends between two entries, its repeat needs the records to find their letters.
+    let order: [ErasureScope.Target] =
+      scope.targets.filter(scope.mayHaveLetters).reversed()
+      + scope.targets.filter { !scope.mayHaveLetters($0) }
+    return order.flatMap { found[$0.id] ?? [] }.filter { finding in
       for (place, count) in finding.matches { counts[place] += count }
       let isRemovable: Bool = finding.target.isPermitted && finding.target.log != nil
       if !isRemovable { remains.leave(finding, for: call.caller) }
@@ -147,13 +153,15 @@ struct ErasureFinder {
     let before: UInt64 = all.count
     all.add(finding.records, in: 0..<UInt64.max)
     origins[finding.target.name] = all
+    endedKeys[finding.target.name, default: [:]].merge(finding.endedKeys, uniquingKeysWith: max)
     return all.count > before
   }
 
   /// A letter that is older than the log comes from an earlier one of that name.
   private func isLetterOfOrigins(_ hit: ErasureSearch.Hit, _ state: CommittedLogs) -> Bool {
-    hit.origins.contains { (log, offset) in
-      origins[log]?.contains(offset) == true && hit.timestamp >= state.named[log]?.created ?? 0
+    hit.origins.contains { (log, offset, time) in
+      guard time >= state.named[log]?.created ?? 0 else { return false }
+      return origins[log]?.contains(offset) == true || offset < endedKeys[log]?[hit.key] ?? 0
     }
   }
 

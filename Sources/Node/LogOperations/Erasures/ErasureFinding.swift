@@ -20,6 +20,8 @@ struct ErasureFinding {
   /// Only in a queue.
   private(set) var jobs: [JobChangeStep.Candidate] = []
   var missed: MissedChange?
+  /// The keys whose earlier values go too, each with the offset of its latest record.
+  var endedKeys: [[UInt8]: UInt64] = [:]
   /// By the place of a term of the request: how many of the records have it.
   var matches: [Int: UInt64] = [:]
   /// Those of earlier erasures in this log. They go like other records, but do not count.

@@ -44,7 +44,8 @@ struct ErasureRemains {
       finding.target.isPermitted
       ? "the log default has such records, and cannot lose single ones: `distlog-client log truncate default --before "
         + "\(finding.end)` deletes them with all earlier ones. Then erase again"
-      : "dead letters or earlier values of such records remain in \(name): \(caller.subject) lacks the right `truncate` there"
+      : "dead letters or earlier values of such records remain in \(name): \(caller.subject) lacks the right `truncate` there. "
+        + "Someone who has it can erase them by their key or tag, naming that log"
     items[.records(log: finding.target.id)] = ([name], advice)
   }
 

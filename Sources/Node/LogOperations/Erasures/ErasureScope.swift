@@ -1,3 +1,4 @@
+import Coordinators
 import Indexing
 import LogAPI
 import LogState
@@ -98,7 +99,7 @@ struct ErasureScope {
   /// Whether a record is a letter that may be a copy of a record in the logs that the request names. A letter of 2.0 remembers
   /// only two logs, so one counts that may have passed more.
   func mayBeCopy(_ hit: ErasureSearch.Hit) -> Bool {
-    let origins: [(log: String, offset: UInt64)] = hit.origins
+    let origins: [DeadLetter.Origin] = hit.origins
     return origins.contains { isNamed($0.log) && !denied.contains($0.log) }
       || origins.count == 2 && holders.contains(origins[1].log)
   }

@@ -24,9 +24,9 @@ struct ErasureSearch: ReadResult, Sendable {
     }
 
     var offset: UInt64 { run.offsets.lowerBound }
-    var timestamp: UInt64 { record?.timestamp ?? 0 }
+    var key: [UInt8] { record?.key ?? [] }
     /// As in `DeadLetter`.
-    var origins: [(log: String, offset: UInt64)] { record.map(DeadLetter.origins) ?? [] }
+    var origins: [DeadLetter.Origin] { record.map(DeadLetter.origins) ?? [] }
 
     private var record: Record? {
       field.withUnsafeBytes { RecordRun($0, run.offsets).decoded.first }
