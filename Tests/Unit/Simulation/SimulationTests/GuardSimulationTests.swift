@@ -15,7 +15,7 @@ import Testing
   func `guarded writes meet each outcome and each fault`() {
     let outcomes = [
       "passed", "duplicate", "keyConflict", "tagConflict", "idConflict", "repeatedID", "beyondEnd",
-      "searchAgain", "removed", "recreated", "histories",
+      "searchAgain", "removed", "erased", "recreated", "histories",
     ]
     let faults = [
       "indexRebuilt", "indexDiskFull", "diskFull", "restored", "bucketRead", "openTransaction",
@@ -23,7 +23,7 @@ import Testing
     let runs: [Simulation.Options] = [
       .init(.guards, under: .history, seed: 2, seconds: 15),
       .init(
-        .guards, under: .crash, with: .bucket, .eviction, .packsByAge, .busyLogs, seed: 6,
+        .guards, under: .crash, with: .bucket, .eviction, .packsByAge, .busyLogs, seed: 10,
         seconds: 15),
       .init(.guards, under: .space, with: .busyLogs, seed: 16, seconds: 15),
     ]
