@@ -80,7 +80,8 @@ def load(workspace, store):
 def a_point_of_the_former_owner_is_restored_whole(workspace, store):
     bucket, folder, expected = load(workspace, store)
     equal([{key: each[key] for key in expected["points"][0]} for each in points(bucket)], expected["points"], "the points")
-    server, client = restored(workspace, bucket, folder / "earlier", "--at", expected["earlier time"])
+    server, client = restored(workspace, bucket, folder / "earlier", "--at", expected["earlier time"],
+                              "--allow-erased-records")
     compare(content(server, client, LEVEL), expected["earlier"], "the earlier point")
     server.kill()
 
@@ -135,7 +136,7 @@ def write(workspace, store):
     server.kill()
 
     folder.mkdir()
-    restore(bucket, "--at", expected["earlier time"], "--data-dir", folder / "data")
+    restore(bucket, "--at", expected["earlier time"], "--data-dir", folder / "data", "--allow-erased-records")
     server, client = serve(workspace, folder / "data", bucket, local_bytes="0")
     take_over(client)
     await_point(server, bucket)

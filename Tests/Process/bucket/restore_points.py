@@ -78,7 +78,9 @@ def a_drill_restores_an_earlier_point_and_changes_nothing(it):
     with servers.Workspace() as workspace:
         drill = kafkas.Cluster(workspace, 1, [*clusters.CALM, *bucket.flags(**LOCAL, keep="0s")])
         restore(bucket, "--at", it.earlier, "--data-dir", drill.nodes[0].data, says=f"restored {it.earlier}")
-        equal([each.name.split("/")[0] for each in bucket.proxy.requests if each.method != "LIST"], ["manifests", "checkpoints"])
+        # The newest point shows whether records were erased since.
+        equal([each.name.split("/")[0] for each in bucket.proxy.requests if each.method != "LIST"],
+              ["manifests", "checkpoints"] * 2)
         expect_state(drill.start().await_brokers(), it.producer, 2)
         equal(Client(drill.nodes[0]).produce("orders", b"drill").offset, 2)
         within(30, lambda: "BUCKET_NOT_OWNED" in alarms(drill.nodes[0]), "the drill knows that it is not the owner")

@@ -341,7 +341,7 @@ def a_queue_as_a_log_leads_to_its_jobs(site, page):
         show(page, f"{view}=default")
         equal(buttons(page), ["Change retention", "Write a record"])
         show(page, f"{view}=thumbnails")
-        until(page, "#actions", "^Add a job$")
+        until(page, "#actions", "^Add a job\\s+Erase$")
         equal([part for part in ("#settings-facts", "#consumers", "#latest") if page.is_visible(part)], [], "parts it lacks")
     press(page, "Add a job")
     page.fill("#action [name=headers]", "distlog-delay=1h")

@@ -92,7 +92,7 @@ class SmallDisk:
             true(producer.problem is None, producer.problem)
 
     def produce(self, log, size):
-        value = b"single:%d:" % len(self.history.requests) + bytes(size)
+        value = b"single:%d:" % len(self.history.requests) + random.Random(len(self.history.requests)).randbytes(size)
         self.history.sent([value])
         request = log_pb2.ProduceRequest(record=log_pb2.Record(value=value))
         self.history.acked([value], log.Produce(request, timeout=LONG).offset)
@@ -140,8 +140,8 @@ def check_retention_frees_space(disk):
     """Enables retention with 2 MiB on a full disk. Writes must succeed again by themselves. Returns the log's new start."""
     with stubs.channel(disk.server.address, disk.credentials) as channel:
         log = log_pb2_grpc.LogStub(channel)
-        # Retention must remove more than the space that always stays reserved.
-        while datafolder.bytes_on_disk(disk.server.data) < 10 * MIB:
+        # Retention must remove more than the space that always stays reserved, and compression must not get there first.
+        for _ in range(100):
             disk.produce(log, 100_000)
         disk.write_until_refused(log)
         disk.check_reads(channel)

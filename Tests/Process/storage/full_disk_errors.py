@@ -78,7 +78,8 @@ def the_command_line_names_the_servers_that_keep_a_majority_from_storing() -> No
         equal(full.terminate(), 0, "exit code")
         disks.ballast[2].fill()
         disks.write("busy", 2)
-        full.begin()
+        # Until the leader holds it back, it is sent entries, and so seems able to store a change.
+        full.start()
         maintenance.await_idle([first, second])
         # Without the first server, which leads, the next leader cannot even commit its first entry.
         for failed, sound in (second, first), (first, second):
