@@ -49,6 +49,10 @@ class TolerantProducer(Producer):
 
     expected = (Code.RESOURCE_EXHAUSTED,)
 
+    def filler(self, size):
+        """Otherwise compression would make room again and again."""
+        return self.random.randbytes(size)
+
 
 class SmallDisk:
     def __init__(self, workspace, options, number):

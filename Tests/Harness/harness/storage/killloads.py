@@ -42,13 +42,16 @@ class Producer:
         except Exception as error:
             self.problem = f"producer {self.name}: {error!r}"
 
+    def filler(self, size):
+        return b"x" * size
+
     def _values(self):
         """The records of the next request. It is usually small, and sometimes large."""
         count = self.random.randint(2, 40) if self.in_batches else 1
         values = []
         for _ in range(count):
             size = self.random.choice((0, 10, 100, 1000)) if self.random.random() < 0.98 else 50_000
-            values.append(b"%s:%d:" % (self.name.encode(), self.sequence) + b"x" * size)
+            values.append(b"%s:%d:" % (self.name.encode(), self.sequence) + self.filler(size))
             self.sequence += 1
         self.history.sent(values)
         return values
