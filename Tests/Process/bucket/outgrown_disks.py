@@ -146,7 +146,7 @@ def every_port_reads_all_of_it(options, disks, bucket, history):
 def a_new_server_copies_only_what_is_not_in_the_bucket(options, disks, bucket, history):
     node = disks.cluster.another()
     # A fifth of its large disk would hold everything, so it would begin to fetch the evicted records once it has caught up.
-    node.flags = ["0" if flag == "20%" else flag for flag in node.flags]
+    node.flags = [f"{3 * options.segment_mib}MiB" if flag == "20%" else flag for flag in node.flags]
     node.start()
     within(LONG, lambda: is_complete(node, history), "the new server has caught up")
     copied = received_bytes(node)
