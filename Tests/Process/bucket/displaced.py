@@ -54,7 +54,7 @@ def servers_that_come_back_empty_lose_nothing_by_a_take_over(store):
         restore(bucket, "--dry-run", says=f"--point {last}")
         client = Client(empty.leader())
         await_pending(client, erase(client, deleted=True, now=True).erasure, "", f"bucket discard {last}")
-    with running(bucket, restores=["--point", last], local_bytes="0") as restored:
+    with running(bucket, restores=["--point", last, "--allow-erased-records"], local_bytes="0") as restored:
         true(Client(restored.leader()).read("orders") == OLD, "the kept point has all records")
         restored.client("bucket", "take-over", "--yes")
         await_collections(restored, bucket)
