@@ -22,7 +22,7 @@ struct EarlierValues {
   {
     guard let log = finding.target.log, let first = finding.lastOfKeys.values.map(\.offset).min()
     else { return [finding] }
-    var values: EarlierValues = EarlierValues(call: call, latest: finding.lastOfKeys)
+    var values = EarlierValues(call: call, latest: finding.lastOfKeys)
     var replaced: Set<[UInt8]> = []
     try await values.search(min(first, log.stableEnd)..<log.stableEnd, of: finding.target) {
       hit, key in
@@ -42,7 +42,7 @@ struct EarlierValues {
         let target = ErasureScope.Target(partition.id, in: state, isNamed: false, for: call.caller)
       else { continue }
       let isOwn: Bool = partition.id == log.id
-      var earlier: ErasureFinding = ErasureFinding(in: target)
+      var earlier = ErasureFinding(in: target)
       try await values.search(0..<(isOwn ? last : partition.offsets.upperBound), of: target) {
         [latest = values.latest] hit, key in
         guard let own = latest[key], isOwn ? hit.offset < own.offset : hit.logTime < own.logTime
@@ -64,7 +64,7 @@ struct EarlierValues {
     _ take: (ErasureSearch.Hit, _ key: [UInt8]) -> Void
   ) async throws(OperationError) {
     guard !range.isEmpty else { return }
-    let keys: TermSet = TermSet(latest.keys.map { RecordTerm(.key, $0) })
+    let keys = TermSet(latest.keys.map { RecordTerm(.key, $0) })
     try await ErasureSearch(keys, in: range, of: target.applied).run(in: target.id, call) {
       if let key = $0.withContent(keys.firstMatch)?.bytes { take($0, key) }
     }

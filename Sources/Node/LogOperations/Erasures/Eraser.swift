@@ -66,7 +66,7 @@ struct Eraser {
   mutating func run() async throws(OperationError) -> EraseResponse {
     try call.requireLeader()
     guard await core.runner.linearizableEnd() != nil else { throw OperationError(.noLeader) }
-    var response: EraseResponse = EraseResponse()
+    var response = EraseResponse()
     var found: [ErasureFinding] = try await finder.find()
     if request.dryRun {
       for finding in found {
@@ -178,9 +178,9 @@ struct Eraser {
 
   private mutating func purge(_ finding: ErasureFinding) async throws(OperationError) {
     guard let log = core.runner.log(id: finding.target.id) else { return }
-    let queue: QueueHandle = QueueHandle(log, core, rights: call.rights)
+    let queue = QueueHandle(log, core, rights: call.rights)
     for start in stride(from: 0, to: finding.jobs.count, by: QueueRequest.maxChosen) {
-      let change: JobChangeStep = JobChangeStep(
+      let change = JobChangeStep(
         .purge(.all, end: finding.end), Array(finding.jobs[start...].prefix(QueueRequest.maxChosen))
       )
       guard case .changed(let jobs) = try await queue.submit(.change(change)) else {
@@ -202,7 +202,7 @@ struct Eraser {
       defer { changed[log.id] = log }
       let chunks: [DeletionVector] = finding.chunks
       for (place, chunk) in chunks.enumerated() {
-        var marks: ErasureStep.Marks = ErasureStep.Marks(log: log.id, chunk)
+        var marks = ErasureStep.Marks(log: log.id, chunk)
         marks.terms = finding.terms
         marks.tombstones = finding.tombstoneCount(in: chunk)
         // A log gets its tombstones once, after the last record that has to go.

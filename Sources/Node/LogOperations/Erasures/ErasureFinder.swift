@@ -29,7 +29,7 @@ struct ErasureFinder {
   /// By the place of a term: how many records have it.
   private var counts: [UInt64]
   /// What the erasure cannot remove.
-  var remains: ErasureRemains = ErasureRemains()
+  var remains: ErasureRemains = .init()
 
   private var core: LogServiceCore { call.core }
 
@@ -57,7 +57,7 @@ struct ErasureFinder {
         ($0.knownLetterRoutes, $0.queues, $0.erasures)
       })
     else { throw OperationError(.noLeader) }
-    let scope: ErasureScope = try ErasureScope(request.log, in: state, routes, for: call.caller)
+    let scope = try ErasureScope(request.log, in: state, routes, for: call.caller)
     if !request.offsets.isEmpty, origins.isEmpty { try await noteOffsets(in: scope) }
     remains.deny(scope.denied, to: call.caller, among: request.log)
     var found: [UInt64: [ErasureFinding]] = [:]
@@ -65,7 +65,7 @@ struct ErasureFinder {
     while !pending.isEmpty {
       var hasNewOrigins: Bool = false
       for target in pending where !unsearched(of: target).isEmpty {
-        var finding: ErasureFinding = ErasureFinding(in: target)
+        var finding = ErasureFinding(in: target)
         if target.log?.compacts == true { finding.tombstones = erasures.tombstones(in: target.id) }
         try await search(for: &finding, in: scope, state)
         let all: [ErasureFinding] =
@@ -170,9 +170,9 @@ struct ErasureFinder {
   /// A schedule has a record of its own, and goes on to add copies of it.
   private mutating func noteSchedules(of queue: QueueState, in target: ErasureScope.Target) {
     for schedule in queue.schedules.values {
-      var job: LogAPI.Record = LogAPI.Record()
+      var job = LogAPI.Record()
       job.headers = (schedule.definition?.headers.pairs ?? []).map { (pair) -> Header in
-        var header: Header = Header()
+        var header = Header()
         header.name = pair.key
         header.value = Array(pair.value.utf8)
         return header

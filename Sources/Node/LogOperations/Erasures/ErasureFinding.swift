@@ -25,7 +25,7 @@ struct ErasureFinding {
   /// By the place of a term of the request: how many of the records have it.
   var matches: [Int: UInt64] = [:]
   /// Those of earlier erasures in this log. They go like other records, but do not count.
-  var tombstones: DeletionVector = DeletionVector()
+  var tombstones: DeletionVector = .init()
   private var full: [DeletionVector] = []
   private var runs: [DeletionVector.Run] = []
   private let queue: QueueSettings?
@@ -59,8 +59,8 @@ struct ErasureFinding {
         }
       }
       guard let queue else { return }
-      let headers: JobHeaders = JobHeaders(content)
-      let place: RecordPlace = RecordPlace(
+      let headers = JobHeaders(content)
+      let place = RecordPlace(
         offset: hit.offset, bytes: UInt32(clamping: hit.run.bytes))
       let job: WaitingJob = queue.job(headers, at: place, start: min(headers.written, hit.logTime))
       jobs.append(JobChangeStep.Candidate(hit.offset, job: job))
@@ -74,7 +74,7 @@ struct ErasureFinding {
   /// Drops the records from this offset on.
   mutating func drop(from end: UInt64) {
     full = chunks.compactMap { (chunk) -> DeletionVector? in
-      var kept: DeletionVector = DeletionVector()
+      var kept = DeletionVector()
       kept.add(chunk, in: 0..<end)
       return kept.isEmpty ? nil : kept
     }

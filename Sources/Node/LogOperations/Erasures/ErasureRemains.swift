@@ -45,7 +45,7 @@ struct ErasureRemains {
       ? "the log default has such records, and cannot lose single ones: `distlog-client log truncate default --before "
         + "\(finding.end)` deletes them with all earlier ones. Then erase again"
       : "dead letters or earlier values of such records remain in \(name): \(caller.subject) lacks the right `truncate` there. "
-        + "Someone who has it can erase them by their key or tag, naming that log"
+        + "With that right, erase their key or tag from \(name)"
     items[.records(log: finding.target.id)] = ([name], advice)
   }
 

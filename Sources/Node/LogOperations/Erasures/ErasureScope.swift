@@ -84,7 +84,7 @@ struct ErasureScope {
       guard let log = state.named[stored] else { return LogName.isDefault(stored) ? [0] : [] }
       return (LogName.isPlain(pattern) ? state.named.partitions(of: log) : [log]).map(\.id)
     }
-    let prefix: String = String(pattern.dropLast())
+    let prefix = String(pattern.dropLast())
     guard LogName.isLogPrefix(prefix) else { return [] }
     var ids: [UInt64] = LogName.default.hasPrefix(prefix) ? [0] : []
     state.named.forEach(prefix) { log in
