@@ -136,8 +136,14 @@ def wrong_passwords_for_an_existing_user(workspace):
         with contextlib.ExitStack() as ends:
             connections = [ends.enter_context(grpc_connection(server)) for _ in range(50)]
             for _ in range(count // len(connections)):
-                streams = {each: each.start(PRODUCE, b"", True, header) for each in connections}
-                equal({each.reply(stream).status for each, stream in streams.items()}, {16}, "the statuses")
+                open_ones = connections
+                while open_ones:
+                    streams = {each: each.start(PRODUCE, b"", True, header) for each in open_ones}
+                    replies = {each: each.reply(stream) for each, stream in streams.items()}
+                    # If the server is held up for 1.5 s, it cannot confirm its users in time, and does not judge the password.
+                    open_ones = [each for each, reply in replies.items() if "latest users" in str(reply.header("grpc-message"))]
+                    judged = [reply.status for each, reply in replies.items() if each not in open_ones]
+                    equal(judged, [16] * len(judged), "the statuses")
     gauges.stay_flat([server], repeat, 1000 * TIMES)
 
     def checked():
