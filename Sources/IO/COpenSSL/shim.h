@@ -13,6 +13,18 @@
 #include <openssl/x509.h>
 #include <openssl/x509v3.h>
 
+/// Pointers to ASN.1's strings, numbers and times, which are all one type. From OpenSSL 4 on it is opaque, and Swift cannot name it.
+typedef ASN1_STRING *cossl_asn1;
+typedef const ASN1_STRING *cossl_const_asn1;
+
+/// The reason code of a revoked certificate; 0, which means "unspecified", if its entry has none.
+static inline long cossl_revocation_reason(const X509_REVOKED *entry) {
+  ASN1_ENUMERATED *reason = (ASN1_ENUMERATED *)X509_REVOKED_get_ext_d2i(entry, NID_crl_reason, NULL, NULL);
+  long code = ASN1_ENUMERATED_get(reason);
+  ASN1_ENUMERATED_free(reason);
+  return code;
+}
+
 /// Sets the minimum version: TLS 1.2 (0x0303) or TLS 1.3 (0x0304).
 static inline int cossl_set_min_version(SSL_CTX *context, int version) {
   return (int)SSL_CTX_set_min_proto_version(context, version);

@@ -88,7 +88,7 @@ package final class HTTP2Session {
     nghttp2_option_set_no_closed_streams(options, 1)
     nghttp2_option_set_max_outbound_ack(options, 256)
     nghttp2_option_set_max_settings(options, 32)
-    distlog_option_set_no_reset_limit(options)
+    distlog_option_lift_rate_limits(options)
     if role == .client { nghttp2_option_set_peer_max_concurrent_streams(options, 100) }
     // `RequestRules` replaces these checks.
     if role == .server { nghttp2_option_set_no_http_messaging(options, 1) }

@@ -65,14 +65,14 @@ enum X509Text {
   }
 
   /// The time in seconds since 1970; nil if OpenSSL cannot convert it.
-  static func seconds(_ time: UnsafePointer<ASN1_TIME>?) -> Int64? {
+  static func seconds(_ time: cossl_const_asn1?) -> Int64? {
     var parts = tm()
     guard let time, ASN1_TIME_to_tm(time, &parts) == 1 else { return nil }
     return Int64(timegm(&parts))
   }
 
   /// The value as text; nil if it is empty, not UTF-8, or contains control characters.
-  static func string(_ value: UnsafePointer<ASN1_STRING>?) -> String? {
+  static func string(_ value: cossl_const_asn1?) -> String? {
     guard let value else { return nil }
     var bytes: UnsafeMutablePointer<UInt8>?
     let count = ASN1_STRING_to_UTF8(&bytes, value)
@@ -83,7 +83,7 @@ enum X509Text {
     return String(validating: buffer, as: UTF8.self)
   }
 
-  static func address(_ value: UnsafePointer<ASN1_STRING>?) -> String? {
+  static func address(_ value: cossl_const_asn1?) -> String? {
     guard let value, let start = ASN1_STRING_get0_data(value) else { return nil }
     let bytes = UnsafeBufferPointer(start: start, count: Int(ASN1_STRING_length(value)))
     switch bytes.count {

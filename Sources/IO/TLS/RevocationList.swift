@@ -67,7 +67,7 @@ final class RevocationList {
       && X509_CRL_verify(pointer, X509_get0_pubkey(certificate)) == 1
   }
 
-  func has(_ serial: UnsafePointer<ASN1_INTEGER>?) -> Bool {
+  func has(_ serial: cossl_const_asn1?) -> Bool {
     X509_CRL_get0_by_serial(pointer, nil, serial) != 0
   }
 
@@ -78,10 +78,7 @@ final class RevocationList {
   }
 
   private static func status(in entry: OpaquePointer?) -> Status {
-    let reason: UnsafeMutablePointer<ASN1_ENUMERATED>? = X509_REVOKED_get_ext_d2i(
-      entry, NID_crl_reason, nil, nil)?.assumingMemoryBound(to: ASN1_ENUMERATED.self)
-    defer { ASN1_ENUMERATED_free(reason) }
-    return switch ASN1_ENUMERATED_get(reason) {
+    switch cossl_revocation_reason(entry) {
     case Int(CRL_REASON_CERTIFICATE_HOLD): .onHold
     case Int(CRL_REASON_REMOVE_FROM_CRL): .released
     default: .revoked
@@ -127,7 +124,7 @@ final class RevocationList {
   private func bytes(of identifier: Int32) -> [UInt8] {
     guard let found = X509_CRL_get_ext(pointer, X509_CRL_get_ext_by_NID(pointer, identifier, -1))
     else { return [] }
-    let value: UnsafeMutablePointer<ASN1_OCTET_STRING>? = X509_EXTENSION_get_data(found)
+    let value = X509_EXTENSION_get_data(found)
     return Array(
       UnsafeBufferPointer(
         start: ASN1_STRING_get0_data(value), count: Int(ASN1_STRING_length(value))))

@@ -75,7 +75,7 @@ package final class Revoker {
   /// Returns the new contents of the file, in PEM form. Times are in seconds since 1970.
   package func sign(at now: Int64, until end: Int64) throws(TLSError) -> String {
     let pointer = list.pointer
-    let number: UnsafeMutablePointer<ASN1_INTEGER>? = nextNumber()
+    let number: cossl_asn1? = nextNumber()
     // An hour ago, for readers whose clock is slow. Not before a continued list, which would then seem to be the later one.
     let start: Int64 = continued.reduce(now - RevocationList.backdating) {
       max($0, min($1.validity.start, now))
@@ -92,7 +92,7 @@ package final class Revoker {
       Self.set(start, { X509_CRL_set1_lastUpdate(pointer, $0) }),
       Self.set(end, { X509_CRL_set1_nextUpdate(pointer, $0) }),
       number != nil,
-      X509_CRL_add1_ext_i2d(pointer, NID_crl_number, number, 0, 0) == 1,
+      X509_CRL_add1_ext_i2d(pointer, NID_crl_number, UnsafeMutableRawPointer(number), 0, 0) == 1,
       X509_CRL_add_ext(pointer, keyID, -1) == 1, X509_CRL_sort(pointer) == 1,
       X509_CRL_sign(pointer, signer.key, nil) > 0  // with the default hash of the key's type
     else { throw .setup(OpenSSLError.takeText()) }
@@ -100,7 +100,7 @@ package final class Revoker {
   }
 
   /// One more than the highest number so far; nil without memory. The caller frees it.
-  private func nextNumber() -> UnsafeMutablePointer<ASN1_INTEGER>? {
+  private func nextNumber() -> cossl_asn1? {
     let last: [UInt8] = continued.map(\.number).max { $0.lexicographicallyPrecedes($1) } ?? []
     let digits: [UInt8] = Array(last.dropFirst(2))  // after DER's tag and length
     guard let number = BN_bin2bn(digits, Int32(clamping: digits.count), nil) else { return nil }
@@ -116,7 +116,7 @@ package final class Revoker {
   }
 
   private static func set(
-    _ seconds: Int64, _ store: (UnsafeMutablePointer<ASN1_TIME>) -> Int32
+    _ seconds: Int64, _ store: (cossl_asn1) -> Int32
   ) -> Bool {
     guard let time = ASN1_TIME_set(nil, Int(seconds)) else { return false }
     defer { ASN1_TIME_free(time) }

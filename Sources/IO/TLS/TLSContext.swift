@@ -27,6 +27,11 @@ package final class TLSContext: @unchecked Sendable {  // SSL_CTX has a thread-s
   /// The curves that a peer's certificate may have. TLS 1.2 takes them from the groups of the key exchange.
   static let certificateCurves = "X25519:P-256:P-384:P-521"
 
+  /// Goes before a list of curves. OpenSSL has this post-quantum key exchange from 3.5 on, but only in its default list. `?` lets
+  /// a provider lack it, `/` prefers it to what follows, and a client sends a key share for each group with `*`.
+  private static let postQuantum: String =
+    OpenSSL_version_num() >= 0x3050_0000 ? "?*X25519MLKEM768/*" : ""
+
   /// Version of the linked library, such as "OpenSSL 3.0.17 1 Jul 2025".
   package static var libraryVersion: String { String(cString: OpenSSL_version(OPENSSL_VERSION)) }
 
@@ -83,7 +88,7 @@ package final class TLSContext: @unchecked Sendable {  // SSL_CTX has a thread-s
       certificate: certificate, key: key,
       minimumVersion: minimumVersion, protocols: protocols)
     SSL_CTX_set_verify(context.pointer, SSL_VERIFY_PEER, VerifyCallback.function)
-    guard cossl_set_groups(context.pointer, certificateCurves) == 1 else {
+    guard cossl_set_groups(context.pointer, postQuantum + certificateCurves) == 1 else {
       throw .setup(OpenSSLError.takeText())
     }
     let offer = ProtocolChoice.wireFormat(protocols)
@@ -131,7 +136,7 @@ package final class TLSContext: @unchecked Sendable {  // SSL_CTX has a thread-s
     cossl_set_modes(pointer)
     cossl_set_options(pointer)
     guard cossl_set_min_version(pointer, version) == 1,
-      cossl_set_groups(pointer, "X25519:P-256") == 1,
+      cossl_set_groups(pointer, Self.postQuantum + "X25519:P-256") == 1,
       SSL_CTX_set_cipher_list(pointer, "ECDHE+AESGCM:ECDHE+CHACHA20") == 1,
       SSL_CTX_set_ciphersuites(
         pointer,

@@ -250,7 +250,8 @@ extension TLSSession {
     ERR_clear_error()
     // Certificates have an absolute name without its final dot, and so must SNI (RFC 6066 section 3).
     let plain = name.count > 1 && name.hasSuffix(".") ? String(name.dropLast()) : name
-    guard SSL_set1_host(ssl, name) == 1, plain == name || SSL_add1_host(ssl, plain) == 1,
+    guard X509_VERIFY_PARAM_set1_host(SSL_get0_param(ssl), name, 0) == 1,
+      plain == name || X509_VERIFY_PARAM_add1_host(SSL_get0_param(ssl), plain, 0) == 1,
       cossl_set_server_name(ssl, plain) == 1
     else {
       ERR_clear_error()
