@@ -4,6 +4,7 @@ import Coordinators
 import Maintenance
 package import ReplicaRunner
 import KafkaRecords
+import LogState
 package import Replication
 package import Logging
 import Raft
@@ -62,12 +63,38 @@ package struct ReplicaOpener: Sendable {
     if state.phase == .member {
       // Opens the log before the server accepts connections, so that damage is reported first.
       replica = try await openRepaired(state)
-      _ = try await listen(replica.engine.segmentCount)
+      let address: PeerAddress = try await listen(replica.engine.segmentCount)
+      do {
+        try await recoveryCheck(of: replica, at: address)?.run(logger)
+      } catch {
+        try replica.engine.close()
+        throw error
+      }
     } else {
       let found = try await form(state, at: try await listen(1))
       replica = try open(folder.complete(found))
     }
     return replica
+  }
+
+  /// Nil if this server needs none. From now on, it answers the checks of others.
+  private func recoveryCheck(of replica: Replica<LinuxDisk>, at address: PeerAddress)
+    -> RecoveryCheck?
+  {
+    let identity: LogIdentity = replica.engine.identity
+    let cluster = InitialCluster(
+      clusterID: "\(identity.clusterID)", logID: "\(identity.logInstanceID)")
+    let own = Introduction(
+      configuration.member(replica.id, at: address), initialCluster: cluster, isFormed: true,
+      featureLevel: FeatureLevel.current)
+    endpoint.introduce { _ in own }
+    // After an interrupted `recover`, this server has the new id and the old members, and would take those for recovered.
+    let isSurvivor: Bool = Histories.isJump(
+      from: replica.latest.position.term, to: replica.core.hard.term)
+    guard !configuration.ignoresRecovery, !isSurvivor else { return nil }
+    return RecoveryCheck(
+      own: replica.id, cluster: cluster.clusterID, members: replica.latest.members,
+      timeout: min(configuration.electionTimeout, .seconds(2)), client: client)
   }
 
   /// Waits until this server has joined or formed a cluster. Returns the new state of its data folder.

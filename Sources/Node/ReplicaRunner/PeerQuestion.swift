@@ -1,4 +1,4 @@
-import ClusterProtocol
+package import ClusterProtocol
 import Dispatch
 import Synchronization
 package import NIOCore
@@ -46,6 +46,15 @@ package struct PeerClient: Sendable {
   ) async throws(RPCError) -> [UInt8] {
     try await connected(to: address) { (channel) throws(RPCError) in
       try await channel.unary(method.path, request, timeout: timeout)
+    }
+  }
+
+  /// Exchanges introductions with the server at `address`, and returns that server's.
+  package func meet(_ own: Introduction, at address: PeerAddress, timeout: Duration)
+    async throws(RPCError) -> Introduction?
+  {
+    try await connected(to: address) { (channel) throws(RPCError) in
+      try await channel.meet(own, timeout: timeout)
     }
   }
 

@@ -28,9 +28,7 @@ extension ReplicaRunner {
 
   /// Exchanges introductions with the server at `address`, and returns that server's introduction.
   package func meet(at address: PeerAddress) async throws(RPCError) -> Introduction? {
-    try await questions.connected(to: address) { (channel) throws(RPCError) in
-      try await channel.meet(introduction, timeout: .seconds(1))
-    }
+    try await questions.meet(introduction, at: address, timeout: .seconds(1))
   }
 
   /// The address at which this server reaches a member, which may have moved since the log was written.

@@ -40,6 +40,7 @@ package struct AgentConfiguration: Sendable {
   package var maxVoters: Int
   /// How long such a server must have kept up with the leader before.
   package var promotionDelay: Duration
+  package var ignoresRecovery: Bool
   /// Whether the server leaves its cluster when it stops.
   package var leavesOnStop: Bool
   /// Certificate names of the cluster's servers, or patterns such as `node*`. If empty, all have the name of this one.
@@ -171,6 +172,7 @@ package struct AgentConfiguration: Sendable {
       "join.bootstrapExpect", expected == 0 || seeds.count < 2 * expected,
       "\(expected) of the \(seeds.count) servers in join.seeds are no majority: name at most \(2 * expected - 1)"
     )
+    ignoresRecovery = try read.isOn("join.ignoreRecovery")
     maxVoters = try read.integer("join.voters", 1...9)
     promotionDelay = try read.duration("join.promoteAfter", .zero)
     leavesOnStop = try read.isOn("shutdown.leave")

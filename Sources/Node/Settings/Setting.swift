@@ -48,6 +48,7 @@ extension Setting {
     join.bootstrapExpect        |                | --expect            | Number of servers that bootstrap a new cluster; 0 = join an existing one (default: 1 without seeds, else 0).
     join.voters                 | 5              |                     | Servers that join by themselves become voters until there are this many; the others only store the log.
     join.promoteAfter           | 30s            |                     | How long such a server must have kept up with the leader before. Like join.voters, the leader's setting counts.
+    join.ignoreRecovery         | off            |                     | Vote even if `distlogd recover` has made a member a new cluster: on or off. Both clusters can then take writes.
     tls.cert                    |                | path                | PEM file: the server's certificate chain.
     tls.key                     |                | path                | PEM file: the private key of the certificate in tls.cert, mode 0600.
     tls.ca                      |                | path                | PEM file: the CA that signs the certificates of clients and servers.
@@ -108,7 +109,7 @@ extension Setting {
     raft.slowDiskTimeout        | 2s             |                     | A leader steps down when its disk hangs for this long.
     limits.messageBytes         | 4MiB           |                     | Maximum size of a gRPC message from a client, up to 12MiB.
     limits.memoryBytes          |                |                     | Memory for requests and responses in progress (default: a quarter of the machine's or cgroup's, 1GiB at most).
-    limits.keyIndexBytes        | 256MiB         |                     | Memory for the keys of logs, up to 38 bytes each: a quarter for compaction, the rest for get.
+    limits.keyIndexBytes        | 256MiB         |                     | Memory for the keys of logs, up to 38 bytes each: a quarter for compaction, the rest for its previews.
     limits.deletionVectorBytes  | 32MiB          |                     | Maximum size of the lists of offsets that compaction has removed, in all logs. The leader's setting counts.
     limits.connections          | 10000          |                     | Maximum number of client connections.
     limits.httpConnections      | 4096           |                     | Maximum number of connections to listen.http; at most a quarter of the limit of open files.

@@ -6,6 +6,8 @@ internal import LogAPI
 enum UnknownVariables {
   private static let prefix = "DISTLOG_"
   private static let serviceHost: String = "_SERVICE_HOST"
+  /// Images set these for what they install. They are also the last words of settings.
+  private static let ofImages: [String] = ["VERSION", "URL"]
 
   static func mistakes(_ variables: [String]) -> [String] {
     let known = Setting.all.map { String($0.environment.dropFirst(prefix.count)) } + ["CONFIG"]
@@ -14,7 +16,7 @@ enum UnknownVariables {
     return variables.sorted().compactMap { variable -> String? in
       let name = String(variable.dropFirst(prefix.count))
       guard variable.hasPrefix(prefix), !known.contains(name), !ClientVariables.all.contains(name),
-        !ofServices.contains(where: variable.hasPrefix)
+        !ofImages.contains(name), !ofServices.contains(where: variable.hasPrefix)
       else { return nil }
       if let removed = Setting.removed.first(where: { $0.environment == variable }) {
         return "the environment variable \(variable) \(removed.help)"

@@ -105,7 +105,7 @@ def start_a_cluster(cluster, _):
         task.run("ok")
         task.run()
         task.run("healthy")
-        cluster.client("produce", "one", "two")
+        cluster.client("produce", "--log", "default", "one", "two")
 
 
 @check

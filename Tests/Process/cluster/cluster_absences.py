@@ -53,7 +53,7 @@ class Reader:
 
 
 def write(cluster, *values):
-    cluster.client("produce", *values)
+    cluster.client("produce", "--log", "default", *values)
 
 
 def end_of(node):
@@ -111,7 +111,8 @@ def a_reader_continues_at_another_server_when_its_server_is_removed(cluster):
             found = stubs.failure(call)
             equal((found.code, found.info.reason), (grpc.StatusCode.UNAVAILABLE, "NOT_MEMBER"), "error that ends a read")
             equal(sorted(found.info.metadata["servers"].split(",")), sorted(node.address for node in others))
-    cluster.client("produce", "c", "d", "--timeout", servers.CLIENT_TIMEOUT, servers_at=",".join(node.address for node in others))
+    cluster.client("produce", "--log", "default", "c", "d", "--timeout", servers.CLIENT_TIMEOUT,
+                   servers_at=",".join(node.address for node in others))
     for reader in readers:
         reader.has(["a", "b", "c", "d"], "after the removal")
         reader.end()
@@ -210,7 +211,8 @@ def a_reader_continues_at_another_server_when_its_server_hangs(cluster):
             reader.has([str(offset) for offset in range(end - seen, end)], "before")
         hangs.freeze()
         cluster.leader(among=others)
-        cluster.client("produce", "c", "d", "--timeout", servers.CLIENT_TIMEOUT, servers_at=",".join(node.address for node in others))
+        cluster.client("produce", "--log", "default", "c", "d", "--timeout", servers.CLIENT_TIMEOUT,
+                       servers_at=",".join(node.address for node in others))
         for seen, reader in readers.items():
             reader.has([str(offset) for offset in range(end - seen, end + 2)], f"after {hangs.id} hung")
         readers[2].end()

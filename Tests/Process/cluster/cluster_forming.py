@@ -135,6 +135,7 @@ def clients_get_not_ready_before_the_bootstrap(workspace):
 def check_clusters_stay_separate(cluster, last, lost, id):
     """The lost servers are still the old cluster. It and the new cluster must not affect each other."""
     for node in lost:
+        node.flags = [*node.flags, "--join-ignore-recovery", "on"]  # as if they could not reach the recovered server at their start
         node.start()
     leader = cluster.leader(among=lost)
     equal({servers_of(node).cluster_id for node in lost}, {id}, "the old cluster's id")
