@@ -76,8 +76,6 @@ extension ErrorReason {
     case .tooManyMembers: Row("TOO_MANY_MEMBERS", .resourceExhausted, "The members have reached the `limit`.", "Run fewer.")
     case .subjectLimit: Row("SUBJECT_LIMIT", .resourceExhausted, isRefusal: true,
       "The caller has reached [its limit](limits.md) of the `resource`.", "Delete some.")
-    case .tooManyKeys: Row("TOO_MANY_KEYS", .resourceExhausted,
-      "The log's keys do not fit into the server's index.", "Raise `limits.keyIndexBytes`.")
     // The request is not wrong, and clients of streams would take 409 for a conflict with another writer.
     case .featureLevel: Row("FEATURE_LEVEL", .failedPrecondition, isRefusal: true, streamHTTP: 501,
       "The cluster's feature level is too low.", "[Finish the upgrade](upgrade.md).")
@@ -111,6 +109,9 @@ extension ErrorReason {
     case .conflict: Row("CONFLICT", .aborted, isRefusal: true, http: 409,
       "The record at `offset` has a key or tag of the guard, or an id of the write. `term` says which.",
       hint: "read the history again, and decide again; a new write needs a new id")
+    case .idExists: Row("ID_EXISTS", .alreadyExists, isRefusal: true, http: 409,
+      "The write's ids are stored with the same keys, values and tags, but other headers differ, or its other records are gone.",
+      hint: "if this is a repeat, it is done; otherwise compare it with the stored record")
     case .erasureTooLarge: Row("ERASURE_TOO_LARGE", .failedPrecondition, isRefusal: true,
       "The marks of the erased records would not fit `limits.deletionVectorBytes`.",
       hint: "raise that setting on all servers, or truncate logs with many removed records")

@@ -7,13 +7,14 @@ package enum ErrorReason: CaseIterable, Sendable {
   case userNotFound, accessLimit, rightRemains
 
   case invalidArgument, malformedMessage, checksumMismatch, recordTooLarge, messageTooLarge
-  case tooManyLogs, tooManyCursors, tooManyGroups, tooManyMembers, subjectLimit, tooManyKeys
+  case tooManyLogs, tooManyCursors, tooManyGroups, tooManyMembers, subjectLimit
   case featureLevel, erasureTooLarge, erasureIncomplete, unconfirmed
 
   case offsetOutOfRange, offsetTruncated, logNotFound, logExists, keyNotFound, latestUnknown
   case logReadOnly, logClosed, logPartitions, positionMismatch, offsetMismatch, sequenceGap
   case sequenceTooOld, producerUnknown, producerFenced, revisionMismatch, cursorRewind
-  case cursorNotFound, transactionNotOpen, partitionNeeded, conflict, guardStale, notIndexed
+  case cursorNotFound, transactionNotOpen, partitionNeeded, conflict, idExists, guardStale,
+    notIndexed
 
   case fenced, groupNotFound, groupExists, groupMismatch, groupNotEmpty, notADeadLetter
   case tooManyDeadLetters, slotMoved, nothingToSkip

@@ -43,6 +43,9 @@ package struct LogSetting: Sendable, Equatable {
   /// The headers of all settings, in lower case.
   package static let headers: [String] = all.compactMap { $0.header?.lowercased() }
 
+  /// Those that decide what kind of log it is, and so whether a program can work with it.
+  package static let ofKind: [LogSetting] = all.filter { ["index", "compact"].contains($0.name) }
+
   package var jsonName: String {
     let words: [Substring] = name.split(separator: "_")
     return words.dropFirst().reduce(String(words[0])) {

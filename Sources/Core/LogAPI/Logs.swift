@@ -53,6 +53,8 @@ package struct LogInfo: APIMessage {
   /// Number of the last records that retention spares for now, because a transaction has outlasted the limits.
   package var graceRecords: UInt64 = 0
   package var isQueue: Bool = false
+  /// Whether an update has stated settings.
+  package var wasSet: Bool = false
 
   /// Number of records that the log has.
   package var records: UInt64 {
@@ -84,6 +86,7 @@ package struct LogInfo: APIMessage {
     .message(27, "open_transaction", \.openTransaction),
     .uint64(28, "grace_records", \.graceRecords),
     .bool(29, "is_queue", \.isQueue),
+    .bool(30, "was_set", \.wasSet),
   ]
 }
 

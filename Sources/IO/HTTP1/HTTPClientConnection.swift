@@ -1,3 +1,4 @@
+import Foundation
 internal import Glibc
 import NIOCore
 import NIOHTTP1
@@ -15,7 +16,10 @@ package struct HTTPClientConnection: Sendable {
     package var status: Int { Int(head.status.code) }
 
     /// An empty header counts as none.
-    package subscript(header: String) -> String? { head.headers[header].first { !$0.isEmpty } }
+    /// Without the blanks at its end, which the parser keeps (RFC 9110 section 5.5).
+    package subscript(header: String) -> String? {
+      head.headers[header].map { $0.trimmingCharacters(in: .whitespaces) }.first { !$0.isEmpty }
+    }
   }
 
   package struct Failure: Error, CustomStringConvertible {

@@ -33,7 +33,8 @@ extension HTTPRequest {
     var query: [(name: String, value: String)] = []
     for item in uri.percentEncodedQueryItems ?? [] {
       let sent: String = item.value ?? ""
-      guard let name = item.name.removingPercentEncoding, name.isASCII,
+      guard let written = item.name.removingPercentEncoding, written.isASCII,
+        case let name = Self.withoutPlace(written),
         let value = Self.binaryParameters.contains(name) ? sent : sent.removingPercentEncoding,
         value.isASCII
       else { return nil }
@@ -60,8 +61,16 @@ extension HTTPRequest {
     return bytes
   }
 
-  /// Each takes 32 bytes, even an empty one.
-  private static let maxParameters = 64
+  /// axios, jQuery and PHP write the elements of a list as `key[]` or `key[0]`.
+  private static func withoutPlace(_ name: String) -> String {
+    guard name.hasSuffix("]"), let open = name.firstIndex(of: "["),
+      name[open...].dropFirst().dropLast().allSatisfy(\.isNumber)
+    else { return name }
+    return String(name[..<open])
+  }
+
+  /// Each takes 32 bytes, even an empty one. A history can have 256 keys.
+  private static let maxParameters = 300
 
   /// Only the first id asks the kernel for a random number.
   private static let lastID: Atomic<UInt64> = Atomic(.random(in: .min ... .max))

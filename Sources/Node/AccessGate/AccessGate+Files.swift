@@ -28,6 +28,13 @@ extension AccessGate {
     replace(Authorizer(policy))
   }
 
+  /// Why a running server would not take the file of rules, although a start does; nil if it would.
+  package static func obstacle(toReloading configuration: AgentConfiguration) throws -> String? {
+    guard case let policy = try policy(configuration), !policy.endsInLineFeed else { return nil }
+    return
+      "\(policy.file): the last line lacks a line feed, so running servers keep their old rules: end that line"
+  }
+
   package func reloadTokenKeys(_ configuration: AgentConfiguration) throws {
     replace(try Self.tokens(configuration))
     fetched.withLock { $0 = [] }

@@ -18,6 +18,7 @@ extension Agent {
     } catch {
       warn("\(error)")
     }
+    if let obstacle = try AccessGate.obstacle(toReloading: configuration) { warn(obstacle) }
     let peers = PeerCheck(configuration, certificates, certificates.peerNames)
     let expiries = FileAlarms.ofCertificates(certificates).map(\.message)
     for warning in expiries + peers.doubts { warn(warning) }

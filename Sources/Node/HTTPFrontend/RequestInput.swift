@@ -54,7 +54,9 @@ struct RequestInput {
         guard !mayRepeat, request.parameter(name) != value else { continue }
         throw .badRequest("the query has \(name) more than once")
       }
-      let meant: String? = Nearest.misspelt(as: name, among: known)
+      // As in `key[ne]`, `key.0` or `filter[key]`.
+      let part: Substring? = name.split { "[].".contains($0) }.first { known.contains(String($0)) }
+      let meant: String? = part.map(String.init) ?? Nearest.misspelt(as: name, among: known)
       // Scripts add `_` to get past caches. Durable Streams' conformance suite demands that reads ignore unknown parameters.
       if isRead, name == "_" || request.streamPath != nil && meant == nil { continue }
       let advice: String =
@@ -80,6 +82,7 @@ struct RequestInput {
     switch header {
     case "if-match", "last-event-id": true
     case "if-none-match", "if-unmodified-since", "idempotency-key": !isRead
+    case CloudEvent.prefix + "specversion": !isRead
     default:
       header.hasPrefix("stream-") || header.hasPrefix("producer-") || header.hasPrefix("distlog-")
     }
@@ -94,7 +97,7 @@ struct RequestInput {
       let hasEventIDs: Bool =
         request.parameter("live") == "sse" && (try? StreamQuery.Options(request))?.view != nil
       return hasEventIDs ? ["last-event-id"] : []
-    case "POST": return ["stream-closed", "stream-seq"] + Self.producerHeaders
+    case "POST": return ["stream-closed", "stream-seq", "ce-specversion"] + Self.producerHeaders
     case "PUT":
       return ["stream-closed", "stream-ttl", "stream-expires-at", "distlog-partitions"]
         + LogSetting.headers
@@ -121,6 +124,9 @@ struct RequestInput {
   private func advice(onHeader name: String) -> String {
     if name == "last-event-id" { return "it needs live=sse and view=records" }
     if name == GuardText.header { return "it needs a POST to /v1/records/<log>" }
+    if name.hasPrefix(CloudEvent.prefix) {
+      return "POST a CloudEvent in binary mode to /v1/stream/<log>"
+    }
     if name.hasPrefix("if-") {
       return "remove it; Distlog-Guard or ?expectedOffset= on /v1/records makes a write conditional"
     }

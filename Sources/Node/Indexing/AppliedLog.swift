@@ -16,8 +16,9 @@ package struct AppliedLog: Sendable {
     (self.history, self.entry) = (history, entry)
   }
 
-  package init(defaultLog offsets: Range<UInt64>) {
-    (parts, self.offsets, isIndexed, history, entry) = (.default, offsets, false, 0, 0)
+  package init(defaultLog offsets: Range<UInt64>, history: UInt64 = 0, entry: UInt64 = 0) {
+    (parts, self.offsets, isIndexed) = (.default, offsets, false)
+    (self.history, self.entry) = (history, entry)
   }
 
   package var id: UInt64 { parts.log }

@@ -1,6 +1,6 @@
 import Synchronization
 package import CommitLog
-package import LogState
+import LogState
 
 /// Does the work on indexes that no search waits for, in bounded steps. It belongs to one thread, and knows no clock.
 ///
@@ -41,8 +41,8 @@ package final class IndexWorker<D: Disk> {
   private var failing: Set<UInt64> = []
   /// Whether a file did not fit in the current turn.
   private var lacksSpace: Bool = false
-  /// The sweep in progress: its entry, the logs as of its start, and those whose files may still have rows of gone records.
-  private var sweep: (entry: UInt64, logs: LogTable, left: Set<UInt64>)?
+  /// The sweep in progress: its entry, the state at its start, and those whose files may still have rows of gone records.
+  private var sweep: (entry: UInt64, state: AppliedState, left: Set<UInt64>)?
 
   /// - Parameters:
   ///   - margin: the free space that indexes must leave.
@@ -63,34 +63,36 @@ package final class IndexWorker<D: Disk> {
   /// - Parameter state: returns the applied state. It must include the changes that were noted before the call.
   @_specialize(where D == LinuxDisk)
   package func step(
-    _ reader: LogReader<D>, _ state: () -> (logs: LogTable, history: UInt64, entry: UInt64)
+    _ reader: LogReader<D>, _ state: () -> AppliedState
   ) -> Outcome {
     do throws(CommitLogError) {
       if undecided == nil { undecided = Set(try indexes.logsWithStoredFiles()) }
       try indexes.folder.removeObsolete()
       try finishSweep()
     } catch {
-      report(error, of: 0)
+      report(error, of: .max)
       return .resting
     }
     let changed: [UInt64]? = indexes.takeChanges()
-    let (logs, history, entry): (LogTable, UInt64, UInt64) = state()
-    enqueue(changed, in: logs, asOf: entry)
-    beginSweep(in: logs, asOf: entry)
+    let applied: AppliedState = state()
+    enqueue(changed, in: applied.logs, asOf: applied.entry)
+    beginSweep(in: applied)
     closeTablesIfScarce()
     guard let id = queue.popFirst() else {
       return sweep?.left.isEmpty == true ? .worked : resting.isEmpty ? .idle : .resting
     }
     var turn: Turn = .done
     lacksSpace = false
-    if let named = logs[id: id], named.isIndexed {
-      turn = work(on: AppliedLog(named, history: history, entry: entry), reader)
+    if let log = applied[id],
+      log.isIndexed || indexes.isDemanded(id, compacts: applied.logs[id: id]?.compacts == true)
+    {
+      turn = work(on: log, reader)
     } else {
       abandonMerges(of: id)
       failing.remove(id)
-      indexes.drop(id, asOf: entry)
+      indexes.drop(id, asOf: applied.entry)
     }
-    noteDelay(of: id, in: logs, after: turn)
+    noteDelay(of: id, in: applied.logs, after: turn)
     if sweep?.left.contains(id) == true, isSwept(id, after: turn) { sweep?.left.remove(id) }
     switch turn {
     case .done: due.remove(id)
@@ -106,7 +108,7 @@ package final class IndexWorker<D: Disk> {
 
   private func noteDelay(of id: UInt64, in logs: LogTable, after turn: Turn) {
     var delay: IndexDelay?
-    if turn != .done, let log = logs[id: id] {
+    if turn != .done, let log = logs[id: id], log.isIndexed || turn == .rest {
       let end: UInt64 = min(indexes.all[id]?.end ?? 0, log.offsets.upperBound)
       let unread: UInt64 = log.removed.keptCount(in: log.offsets.clamped(to: end..<UInt64.max))
       if turn == .rest || unread > indexes.memory.limits.tableRows { delay = .behind }
@@ -146,15 +148,15 @@ package final class IndexWorker<D: Disk> {
 
   // MARK: Sweeping
 
-  private func beginSweep(in logs: LogTable, asOf entry: UInt64) {
+  private func beginSweep(in state: AppliedState) {
     guard sweep == nil, undecided?.isEmpty == true,
       case let (wanted, done, _) = indexes.sweeps.withLock({ $0 }),
-      wanted != done, wanted <= entry, let stored = try? indexes.logsWithStoredFiles()
+      wanted != done, wanted <= state.entry, let stored = try? indexes.logsWithStoredFiles()
     else { return }
     // A merge goes by the state at its start.
     stop()
     let ids: Set<UInt64> = Set(stored).union(indexes.all.keys)
-    sweep = (wanted, logs, ids)
+    sweep = (wanted, state, ids)
     enqueue(ids.sorted())
   }
 
@@ -172,8 +174,8 @@ package final class IndexWorker<D: Disk> {
   }
 
   private func isUnswept(_ file: IndexFile<D>, of id: UInt64) -> Bool {
-    guard let sweep, let log = sweep.logs[id: id] else { return false }
-    return AppliedLog(log, history: 0, entry: 0).remaining(of: file.offsets) < file.summary.records
+    guard let log = sweep?.state[id] else { return false }
+    return log.remaining(of: file.offsets) < file.summary.records
   }
 
   // MARK: A log's turn
@@ -199,11 +201,14 @@ package final class IndexWorker<D: Disk> {
   }
 
   private func grow(_ index: TermIndex<D>, in log: AppliedLog, _ reader: LogReader<D>) -> Turn {
-    guard index.end < log.offsets.upperBound else { return .done }
+    if log.isIndexed { index.demandedEnd.store(0, ordering: .relaxed) }
+    let end: UInt64 = min(
+      log.offsets.upperBound, log.isIndexed ? .max : index.demandedEnd.load(ordering: .relaxed))
+    guard index.end < end else { return .done }
     guard !indexes.memory.isExhausted else { return .rest }
     do throws(CommitLogError) {
       try index.advance(in: log, reader, reach: reader.reach)
-      return index.end < log.offsets.upperBound ? .again : .done
+      return index.end < end ? .again : .done
     } catch {
       // Retention may have overtaken the state of this step.
       if case .offsetTruncated = error { return .rest }
@@ -311,7 +316,7 @@ package final class IndexWorker<D: Disk> {
     return space.total == 0 ? .max : (space.free - min(space.free, margin(space))) / 2
   }
 
-  /// - Parameter log: 0 for a failure of the folder.
+  /// - Parameter log: `.max` for a failure of the folder.
   private func report(_ error: CommitLogError, of log: UInt64) {
     guard failing.insert(log).inserted else { return }
     indexes.note("an index has to wait, so reads by key or tag may be slow: \(error)")

@@ -29,6 +29,9 @@ final class TermIndex<D: Disk>: Sendable {
   let log: UInt64
   let history: UInt64
   let hasher: TermHasher
+  /// For a log without the setting `index`: the end of the offsets that searches have asked for. The worker brings the index
+  /// only so far, and drops it if this is 0.
+  let demandedEnd: Atomic<UInt64> = .init(0)
   private let memory: RowMemory
   private let state: Mutex<State>
 

@@ -1,4 +1,5 @@
 package import CommitLog
+package import LogState
 import Synchronization
 
 /// The logs that the worker has to look at.
@@ -26,6 +27,9 @@ private struct Changes {
 /// An index is derived: each server builds its own from applied records, and no checkpoint, backup or bucket has it. So whatever
 /// is in doubt is thrown away and built again: a damaged file, the files after a missing one, and those of another history.
 /// `TermSearch` uses the indexes, and `IndexWorker` keeps their files in order.
+///
+/// A log without the setting `index` gets one when a search demands it. That index grows only when it is searched, so writes
+/// cost no more. It outlasts a restart only if the log is compacted, since those are the logs that are read by key.
 package final class TermIndexes<D: Disk>: Sendable {
   private struct State {
     var indexes: [UInt64: TermIndex<D>] = [:]
@@ -86,7 +90,10 @@ package final class TermIndexes<D: Disk>: Sendable {
   var all: [UInt64: TermIndex<D>] { state.withLock { $0.indexes } }
 
   /// The log's index; nil if opening it would block, or if `log` is an outdated state.
-  func index(of log: AppliedLog, reach: Reach) throws(CommitLogError) -> TermIndex<D>? {
+  /// - Parameter demandedEnd: for an index that is opened now. As in `TermIndex`.
+  func index(of log: AppliedLog, demandedEnd: UInt64 = 0, reach: Reach) throws(CommitLogError)
+    -> TermIndex<D>?
+  {
     func current() -> TermIndex<D>? {
       state.withLock { $0.indexes[log.id] }.flatMap { $0.history == log.history ? $0 : nil }
     }
@@ -101,6 +108,7 @@ package final class TermIndexes<D: Disk>: Sendable {
       let index: TermIndex<D> = TermIndex(
         of: log, files, hasher: files.first?.summary.hasher ?? TermHasher(secret: secret),
         memory: memory)
+      index.demandedEnd.store(log.isIndexed ? 0 : max(demandedEnd, index.end), ordering: .relaxed)
       set(index, of: log.id, asOf: log.entry)
       noteChanges(of: [log.id])
       return index
@@ -113,6 +121,20 @@ package final class TermIndexes<D: Disk>: Sendable {
       try list(&stored)
       return Array((stored ?? [:]).keys)
     }
+  }
+
+  /// Whether the log has an index on demand. If it is compacted, files from before the start count as one.
+  package func isDemanded(_ log: UInt64, compacts: Bool = false) -> Bool {
+    if compacts, stored.withLock({ $0?[log] != nil }) { return true }
+    return all[log]?.demandedEnd.load(ordering: .relaxed) ?? 0 > 0
+  }
+
+  /// How many records of an indexed log wait for an index that is at work; 0 if it keeps up, or cannot go on.
+  package func backlog(of log: NamedLog) -> UInt64 {
+    guard knownDelays.withLock({ $0[log.id] }) == .behind, let end = all[log.id]?.end else {
+      return 0
+    }
+    return log.removed.keptCount(in: log.offsets.clamped(to: end..<UInt64.max))
   }
 
   /// Forgets the index of a log that is deleted or not indexed as of `entry`, and retires its files.

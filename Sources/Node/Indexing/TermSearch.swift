@@ -1,10 +1,11 @@
 package import CommitLog
 import Mutants
+import Synchronization
 package import Terms
 
 /// Finds the records of a log that have one of some terms, forward or backward, in bounded steps.
 ///
-/// In an indexed log, a step first brings the index nearer to the offsets that it has to search, and then reads only the
+/// With an index, a step first brings the index nearer to the offsets that it has to search, and then reads only the
 /// records that the index names. What an index has not reached is unknown, not absent: the search is unfinished until it has.
 /// Where the index cannot go on, and in other logs, a step scans. The result is the same.
 ///
@@ -36,6 +37,8 @@ package struct TermSearch: Sendable {
   /// The limits of `matches`. One record always fits.
   package var maxRecords: Int = .max
   package var maxBytes: Int = .max
+  /// Whether a log without an index gets one on demand: see `TermIndexes`.
+  package var demandsIndex: Bool = false
   /// In the direction of the search.
   package private(set) var matches: [Match] = []
   private var matchBytes: Int = 0
@@ -52,6 +55,8 @@ package struct TermSearch: Sendable {
     unsearched.isEmpty ? .finished : isFull ? .full : .unfinished
   }
 
+  package func usesIndex(in log: AppliedLog) -> Bool { log.isIndexed || demandsIndex }
+
   package mutating func takeMatches() -> [Match] {
     (matchBytes, isFull) = (0, false)
     return exchange(&matches, with: [])
@@ -67,7 +72,9 @@ package struct TermSearch: Sendable {
     unsearched = max(start, unsearched.lowerBound)..<unsearched.upperBound
     guard progress == .unfinished else { return progress }
     var rest: Range<UInt64>? = unsearched
-    if log.isIndexed, !terms.isEmpty, let index = try? indexes.index(of: log, reach: reach) {
+    if usesIndex(in: log), !terms.isEmpty,
+      let index = try? indexes.index(of: log, demandedEnd: unsearched.upperBound, reach: reach)
+    {
       rest = try use(index, in: log, indexes, reader, reach: reach)
     }
     if let rest, reach != .memory {
@@ -110,6 +117,13 @@ package struct TermSearch: Sendable {
     reach: Reach
   ) throws(CommitLogError) -> Bool {
     guard index.end < unsearched.upperBound else { return true }
+    if !log.isIndexed { index.demandedEnd.max(unsearched.upperBound, ordering: .relaxed) }
+    // The worker saves the tables of an index on demand, and goes on if this search is given up.
+    defer {
+      if !log.isIndexed, index.end < unsearched.upperBound || index.oldestClosedTable != nil {
+        indexes.noteChanges(of: [log.id])
+      }
+    }
     guard !indexes.memory.isExhausted else { return false }
     do throws(CommitLogError) {
       try index.advance(in: log, reader, reach: reach)

@@ -142,10 +142,6 @@ package final class ServerMetrics: Sendable {
       "distlog_compaction_failures_total", .counter, "Passes that could not read their log.",
       status.failures)
     text.write(
-      "distlog_key_index_updates_total", .counter,
-      "Logs and partitions that look-ups by key have checked for new records.",
-      runner.keyIndexBudget.updateCount)
-    text.write(
       "distlog_deletion_vector_bytes", .gauge, "Size of the deletion vectors of all logs.",
       runner.logs.named.vectorBytes)
   }

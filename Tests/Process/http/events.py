@@ -147,6 +147,18 @@ def a_write_passes_on_the_guard_of_a_history(cluster):
 
 
 @check
+def keys_and_tags_are_read_as_libraries_write_lists(cluster):
+    log = Log(cluster, "lists")
+    log.post({"key": "ada"}, {"key": "bob", "tags": ["vip"]}, {"key": "zoë"})
+    for query, expected in [("key[]=ada", [0]), ("key%5B%5D=ada&key%5B%5D=zo%C3%AB", [0, 2]), ("key[0]=ada&key[1]=bob", [0, 1]),
+                            ("tag[]=vip", [1])]:
+        answer = log.get(query)
+        equal((offsets(answer), "distlog-guard" in answer.headers), (expected, True), query)
+    equal([log.get(f"{name}=ada").status for name in ("keys[]", "key[ne]", "key[not][]", "key.0", "filter[key]")], [400] * 5)
+    equal(offsets(log.get("&".join(f"key=k{number}" for number in range(255)) + "&key=ada")), [0])
+
+
+@check
 def an_erasure_between_the_pages_of_a_history_makes_its_guard_stale(cluster):
     log = Log(cluster, "paged")
     log.post(*[{"key": "alice"}] * 3)

@@ -346,7 +346,11 @@ def a_waiting_worker_shares_at_once_and_holds_nothing_back(cluster):
 def losses_and_pauses_come_in_words(cluster):
     job = Job(cluster, "abc", "--slots", "4")
     cluster.client("log", "truncate", job.name, "--before", "2", "--yes")
-    last = job.work()
+    for _ in range(2):
+        equal(job.work(status=410)["reason"], "OFFSET_TRUNCATED")
+    equal((job.group("show")["lost"], job.group("show")["members"]), (2, []))
+    job.ask(onLost="ignore", status=400)
+    last = job.work(onLost="skip")
     says(last["notes"], f"has removed 2 records of {job.name}")
     job.group("pause")
     last = job.work(last, job.done(last["records"]), wait=0)

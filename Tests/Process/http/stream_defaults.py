@@ -11,7 +11,7 @@ import sys
 
 from harness import checks, servers, testclock
 from harness.checks import equal, true
-from harness.clients import logclient, streams
+from harness.clients import logclient, streams, web
 from harness.clients.streams import BYTES, JSON, Stream, has
 
 check = checks.Checks()
@@ -83,6 +83,33 @@ def a_character_split_over_appends_is_whole_in_events(node):
         followers.append(stream.events(f"offset={offsets[-1]}"))
     for count, offset in enumerate(offsets, 1):
         equal(text_up_to(stream.events(f"offset={offset}"), offsets[-1]), "".join(expected[count:]))
+
+
+@check
+def a_body_for_a_queue_is_never_split_into_jobs(node):
+    stream = Stream(node, BYTES)
+    node.cluster.client("queue", "create", stream.name)
+    stream.post(bytes(1_500_000), 413)
+    stream.post(b"fits")
+    equal(logclient.Client(node).read(stream.name), [b"fits"])
+
+
+@check
+def a_cloudevent_in_binary_mode_is_one_record_with_its_attributes(node):
+    attributes = {"ce_specversion": "1.0", "ce_id": "7", "ce_source": "/shop%20%E2%82%AC", "ce_type": '"a \\"b\\""'}
+    stream, raw = Stream(node, JSON), Stream(node, BYTES)
+    stream.put()
+    raw.put()
+    for body in "[1, 2]", "":
+        stream.post(body, **attributes)
+    raw.post(bytes(1_500_000), 413, **attributes)
+    request = logclient.pb.ConsumeRequest(log=stream.name, max_records=9, consistency=1)
+    records = logclient.Client(node).log.Consume(request, timeout=checks.HANG).records
+    equal([record.value for record in records], [b"[1, 2]", b""])
+    equal({header.name: header.value.decode() for header in records[0].headers},
+          {"ce_specversion": "1.0", "ce_id": "7", "ce_source": "/shop €", "ce_type": 'a "b"', "content-type": JSON})
+    answer = web.ask(stream.port, "POST", f"/v1/records/{stream.name}", '{"value": 1}', {"ce-specversion": "1.0"}, stream.tls)
+    true(answer.status == 400 and b"/v1/stream" in answer.body, answer.body)
 
 
 if __name__ == "__main__":

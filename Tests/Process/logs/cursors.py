@@ -166,7 +166,7 @@ def kill_consumers(cluster, options, language, command):
 def of_two_consumers_with_one_cursor_one_ends(workspace, options):
     cluster = clusters.Cluster(workspace).start_without_timeouts()
     cluster.leader(60)
-    equal(client(cluster, "produce", *map(str, range(100))).returncode, 0, "exit code")
+    equal(client(cluster, "produce", "--log", "default", *map(str, range(100))).returncode, 0, "exit code")
 
     def have_begun(consumers):
         # If both create the cursor at the same time, one ends before it reads.
@@ -253,7 +253,7 @@ def cursors_pass_records_that_are_filtered_out_or_deleted(workspace, options):
     cluster = clusters.Cluster(workspace).start_without_timeouts()
     with library(cluster) as log:
         log.produce(distlog.Record(b"wanted", key=b"k"))
-        log.produce(*"others")
+        log.produce(*"others", log="default")
         filtered = ["consume", "--cursor", "swift", "--key-filter", "k", "--format", "%o"]
         equal(client(cluster, *filtered).stdout, "0\n", "offsets")
         equal(len(list(log.consume(cursor="python", key=b"k", stop="end"))), 1, "records")

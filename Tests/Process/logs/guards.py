@@ -167,7 +167,7 @@ def a_duplicate_has_no_record_that_is_not_stored(_, name, client):
     client.truncate(log, 1)
     # The read makes a follower apply the truncation. Before, it finds the whole write, and rightly calls it stored.
     equal(len(client.read(log)), 2)
-    conflict(lambda: write(client, log, old, named), 1, "id")
+    equal(expect(lambda: write(client, log, old, named), Code.ALREADY_EXISTS).info.reason, "ID_EXISTS")
     equal(list(write(client, log, named, old).record_offsets), [1, 2])
 
 

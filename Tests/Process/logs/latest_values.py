@@ -20,7 +20,7 @@ from harness.clients.pythonlibrary import raises
 from harness.clients.stubs import log_pb2 as pb
 
 check = checks.Checks()
-KEYS = 2000  # two indexes of so many keys exceed the servers' limit
+KEYS = 9000  # more than fit into the servers' limits.keyIndexBytes
 
 
 def connect(node, who="root"):
@@ -103,7 +103,7 @@ def the_command_line_asks_before_it_compacts_and_counts_what_remains(node, clien
     client.commit("c", 8, log="prices")
     client.produce("a log's last record stays", log="prices")
     within(60, lambda: client.describe_log("prices").records == 4, "the tombstone's removal")
-    ask(node, "GET", "keys/prices?key=k1", status=404)  # this server's index has never seen the tombstone
+    ask(node, "GET", "keys/prices?key=k1", status=404)
 
 
 @check
@@ -119,28 +119,27 @@ def http_creates_a_compacted_log_and_writes_tombstones(node, client):
 
 
 @check
-def indexes_evict_each_other_and_too_many_keys_name_the_setting(node, client):
+def look_ups_need_no_memory_for_their_keys(node, client):
     client.create_log("big", partitions=2)
     for log in "big@0", "big@1":
         client.produce(*keyed(KEYS, log), log=log)
-    for log in "big@0", "big@1", "big@0":
-        equal(client.latest("k7", log=log).value.decode(), f"{log}7")
-    equal(raises(DistlogError, lambda: client.latest("k7", log="big"), "limits.keyIndexBytes").reason, "TOO_MANY_KEYS")
-    printed(node, "get big k7", code=1, says="limits.keyIndexBytes")
+    equal([client.latest("k7", log=log).value for log in ("big@0", "big")], [b"big@07", b"big@17"])
     client.truncate_log("big@1", before=KEYS - 1)
     equal(raises(DistlogError, lambda: client.latest("k7", log="big")).reason, "LATEST_UNKNOWN")
     equal(client.latest(f"k{KEYS - 1}", log="big").value.decode(), f"big@1{KEYS - 1}")
 
 
 @check
-def look_ups_that_do_not_fit_together_wait_for_each_other(node, client):
-    for log in "left", "right":
-        client.create_log(log)
-        # A look-up then holds all its keys for several steps.
-        client.produce(*keyed(KEYS, log), *["no key"] * 7000, log=log)
-    stub = Client(node).log
-    calls = [stub.GetLatest.future(pb.GetLatestRequest(log=log, key=b"k7"), timeout=checks.HANG) for log in ["left", "right"] * 2]
-    equal([call.result().record.value for call in calls], [b"left7", b"right7"] * 2)
+def a_filter_has_a_compacted_log_indexed_without_changing_its_settings(node, client):
+    client.create_log("filtered", compact=True)
+    for value in "abcdefgh":
+        client.produce(*keyed(KEYS, value), log="filtered")
+    before = set(node.data.glob("logs/*/*.terms"))
+    request = pb.ConsumeRequest(log="filtered", keys=[b"k7"], max_records=99, stop=pb.STOP_END, consistency=1)
+    found = [record.value for each in Client(node).log.ConsumeStream(request, timeout=checks.HANG) for record in each.records]
+    equal(found, [f"{value}7".encode() for value in "abcdefgh"])
+    within(checks.HANG, lambda: set(node.data.glob("logs/*/*.terms")) - before, "the index is saved")
+    true(not client.describe_log("filtered").is_indexed, "the setting has changed")
 
 
 @check

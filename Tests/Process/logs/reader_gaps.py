@@ -250,7 +250,7 @@ def consume_does_not_go_on_after_records_that_a_restore_gave_up(workspace):
         server.data.rename(workspace.path / "old")
         distlogd("restore", workspace.path / "backup", "--data-dir", server.data, "--keep-cluster-id")
         server.start()
-        cluster.client("produce", "unseen", "later")
+        cluster.client("produce", "--log", "default", "unseen", "later")
         consumer.send_signal(signal.SIGCONT)
         output, errors = consumer.communicate(timeout=60)
         equal((consumer.returncode, output), (12, b""), errors.decode())

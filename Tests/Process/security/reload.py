@@ -16,6 +16,7 @@ import time
 import grpc
 
 from harness import checks, servers, testclock
+from harness.bucket.restorepoints import offline
 from harness.checks import equal, true, within
 from harness.clients import stubs
 from harness.clients.stubs import log_pb2, log_pb2_grpc
@@ -246,6 +247,8 @@ def changed_access_rules_apply_to_open_streams(workspace):
         site.put(rules=RULES + "p, root, *, consume")
         within(5, lambda: site.logs("the last line lacks a line feed"), "a half-written file is reported")
         true(allowed(log), "the old rules stay")
+        command = site.server.command()
+        offline("check", *command[command.index("serve") + 1:], says="running servers keep their old rules")
         site.put(rules=RULES)
     equal(site.server.terminate(), 0)
 

@@ -77,7 +77,7 @@ enum TermsFuzz {
     func work() {
       let worker = IndexWorker(indexes, lastEntryAtStart: 0, margin: { _ in 0 }, onDamage: { _ in })
       indexes.noteChanges(of: nil)
-      while worker.step(reader, { (logs, 0, entry) }) == .worked {}
+      while worker.step(reader, { AppliedState(logs, history: 0, entry: entry) }) == .worked {}
     }
 
     /// The offsets that are found for the key 0.

@@ -132,6 +132,8 @@ package struct GroupSettings: TableDrivenMessage, Equatable {
   package var deadLetterSubject: String = ""
   /// No member gets slots.
   package var isPaused: Bool = false
+  /// Whether an update has stated settings. Needs feature level 12.
+  package var wasSet: Bool = false
 
   package init() {}
 
@@ -144,6 +146,7 @@ package struct GroupSettings: TableDrivenMessage, Equatable {
     .uint32(5, "retry_ms", \.retryMs),
     .string(6, "dead_letter_subject", \.deadLetterSubject),
     .bool(7, "is_paused", \.isPaused),
+    .bool(8, "was_set", \.wasSet),
   ]
 }
 

@@ -84,6 +84,8 @@ package struct LogSettings: TableDrivenMessage, Equatable {
   package var isNotes: Bool = false
   /// Whether each server indexes the records by key, tag and id: 1 = on, 0 or -1 = off. Needs feature level 11.
   package var index: Int64 = 0
+  /// Whether an update has stated settings. Needs feature level 12.
+  package var wasSet: Bool = false
 
   package static let defaultCompactAfterMs: Int64 = 600_000
   package static let defaultTombstoneRetentionMs: Int64 = 86_400_000
@@ -91,9 +93,10 @@ package struct LogSettings: TableDrivenMessage, Equatable {
   /// Never for the default log.
   package var compacts: Bool { compact > 0 }
   /// Whether the servers' limits apply where the log has none. They would delete the latest record of a compacted log's key, so
-  /// such a log inherits them only if a Kafka client has asked for "compact,delete".
+  /// such a log inherits them only if a Kafka client has asked for "compact,delete". They would also shorten the histories of an
+  /// indexed log, and free its keys and ids.
   package var inheritsRetention: Bool {
-    !compacts || cleanupPolicy.contains("compact") && cleanupPolicy.contains("delete")
+    compacts ? cleanupPolicy.contains("compact") && cleanupPolicy.contains("delete") : !isIndexed
   }
   /// The words of the `cleanup.policy` that a Kafka client has set.
   package var cleanupPolicy: [String] {
@@ -142,6 +145,7 @@ package struct LogSettings: TableDrivenMessage, Equatable {
     .message(16, "queue", \.queue),
     .bool(17, "is_notes", \.isNotes),
     .sint64(18, "index", \.index),
+    .bool(19, "was_set", \.wasSet),
   ]
 }
 

@@ -27,6 +27,8 @@ package struct GroupInfo: APIMessage {
   package var openTransaction: String = ""
   package var resetPreview: ResetPreview?
   package var redrivePreview: RedrivePreview?
+  /// Whether an update has stated settings.
+  package var wasSet: Bool = false
 
   package init() {}
 
@@ -55,6 +57,7 @@ package struct GroupInfo: APIMessage {
     .string(22, "open_transaction", \.openTransaction),
     .message(23, "reset_preview", \.resetPreview),
     .message(24, "redrive_preview", \.redrivePreview),
+    .bool(25, "was_set", \.wasSet),
   ]
 }
 

@@ -24,7 +24,7 @@ extension LogReader {
   /// How much the reads by address have decompressed so far.
   package var decodedBytes: Int { parts.packed.decodedBytes }
 
-  /// Like `read` for a named log, but passes each record of the run with its address.
+  /// Like `read`, but passes each record of the run with its address. Those of the default log are empty.
   @_specialize(where D == LinuxDisk)
   package func readAddressed(
     _ cursor: inout LogCursor, of log: PartTree, limit: UInt64, maxRecords: Int, maxBytes: Int,
@@ -33,6 +33,9 @@ extension LogReader {
     try read(
       &cursor, of: log, limit: limit, maxRecords: maxRecords, maxBytes: maxBytes, reach: reach
     ) { run in
+      guard log.log != 0 else {
+        return StoredRecords(run).forEach { body($0, RecordAddress(entry: 0)) }
+      }
       let (part, source): (PartHeader, PartReader<D>.Source) = (parts.lastPart, parts.lastSource)
       // A run with gaps is a copy.
       var skipped: Int = Int(bitPattern: run.bytes.baseAddress) - source.records
@@ -68,7 +71,7 @@ extension LogReader {
     }
     // The usual way also finds out whether the record is damaged, or has to come from the disk.
     cursor.seek(to: offset)
-    if view.isUnlinked(address.entry) {
+    if log.log != 0, view.isUnlinked(address.entry) {
       cursor.upcoming = [
         PartLink(index: address.entry, endOffset: offset + 1, position: 0, length: 0)
       ]

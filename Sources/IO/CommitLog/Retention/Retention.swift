@@ -187,29 +187,28 @@ extension LogEngine {
 
   /// The offset where the log would start if `retention` were applied at the time `now`, the index of the last entry
   /// before it, and the cause; nil if nothing may be removed. Closes the active segment if it contains entries that are
-  /// too old.
+  /// too old. The size of commands, and of the records of named logs, does not count.
   ///
   /// - Parameters:
   ///   - now: as for `applyRetention`.
   ///   - hold: records to keep nevertheless.
-  ///   - isShared: whether the segments may have records of named logs. Their size does not count.
   package func retentionTarget(
     _ retention: Retention, now: UInt64?, keeping hold: RetentionHold? = nil,
-    isShared: Bool = false, reach: Reach
+    reach: Reach
   ) throws(CommitLogError) -> (offset: UInt64, index: UInt64, cause: RetentionStep.Cause)? {
     guard !retention.keepsEverything else { return nil }
     try rollIfOld(retention.age, now: now)
     return try targetInClosedSegments(
-      retention, now: now, keeping: hold, isShared: isShared, reach: reach)
+      retention, now: now, keeping: hold, reach: reach)
   }
 
   /// Like `retentionTarget`, but changes nothing.
   func targetInClosedSegments(
-    _ retention: Retention, now: UInt64?, keeping hold: RetentionHold?, isShared: Bool, reach: Reach
+    _ retention: Retention, now: UInt64?, keeping hold: RetentionHold?, reach: Reach
   ) throws(CommitLogError) -> (offset: UInt64, index: UInt64, cause: RetentionStep.Cause)? {
     let whole = currentView
-    let view = isShared ? whole.fromStart : whole
-    let sizes = isShared ? view.defaultBytes : view.segments.map(\.end)
+    let view = whole.fromStart
+    let sizes = view.defaultBytes
     var expired = try whole.expiredInPacks(
       retention, now: now, laterBytes: sizes.reduce(0, +), packLoader(reach))
     var (rest, kept, count) = (view, sizes.dropFirst().reduce(0, +), 0)
@@ -299,6 +298,16 @@ extension LogEngine {
     let view = currentView
     guard !view.offsets.isEmpty else { return 0 }
     return view.fromStart.defaultBytes.reduce(view.packedDefaultBytes, +)
+  }
+
+  /// Whether the closed segments have far more entries than the default log has records in them, as when a cursor commits often.
+  /// A limit by size counts only records, so it would never remove those entries.
+  package var isMostlyCommands: Bool {
+    let segments: [Segment<D.File>] = currentView.segments
+    guard segments.count > 2, let first = segments.first, let open = segments.last else {
+      return false
+    }
+    return open.firstIndex - first.firstIndex > 2 * (open.baseOffset - first.baseOffset) + 256
   }
 
   /// How much of `defaultBytes` is in files whose records all lie before `offset`.

@@ -293,6 +293,7 @@ struct GroupEdit {
     if !update.definition.settings.deadLetterLog.isEmpty {
       group.settings.deadLetterSubject = subject
     }
+    if update.definition.settings.wasSet { group.settings.wasSet = true }
     if update.clearsMaxAttempts { group.settings.maxAttempts = 0 }
     if update.clearsDeadLetterLog {
       (group.settings.deadLetterLog, group.settings.deadLetterSubject) = ("", "")

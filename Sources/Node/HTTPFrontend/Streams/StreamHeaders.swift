@@ -51,6 +51,7 @@ extension HTTPRequest {
   /// The write that a PUT or POST asks for, as far as its headers tell.
   func streamWrite(to name: String) throws(OperationError) -> StreamRequest {
     var write = StreamRequest(log: name)
+    if method == "POST" { write.eventHeaders = CloudEvent.headers(of: self) }
     write.contentType = try header("content-type") == "" ? "" : self.name(in: "Content-Type") ?? ""
     write.closes = closesStream
     if method == "PUT" {

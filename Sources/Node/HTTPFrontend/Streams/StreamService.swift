@@ -1,3 +1,4 @@
+import ClusterProtocol
 import AccessGate
 import GRPCWire
 import HTTP1
@@ -142,11 +143,12 @@ extension HTTPFrontend {
     throws(OperationError)
   {
     let size = reply.request.body.readableBytes
-    let actions = request.actions(hasRecords: size > 0)
+    let isEvent: Bool = request.eventHeaders != nil
+    let actions = request.actions(hasRecords: size > 0 || isEvent)
     let service = try service(
       reply, caller, for: actions.isEmpty ? ["produce"] : actions, on: request.log)
     if request.creates == nil {
-      guard size > 0 || request.closes else {
+      guard size > 0 || isEvent || request.closes else {
         throw .badRequest("the body is empty: send a record, or Stream-Closed: true")
       }
       guard size == 0 || !request.contentType.isEmpty else {
@@ -173,11 +175,13 @@ extension HTTPFrontend {
       return look(at: request.log, service, reply)
     }
     guard type == "application/json", size > 0 else {
+      guard !isEvent else { return write(request, [0..<size], service, reply) }
       let values = try reply.request.body.withUnsafeReadableBytes { bytes in
         StreamBody.records(
           in: bytes, ofAtMost: service.limits.recordBytes, isText: type.hasPrefix("text/"))
       }.get()
-      return write(request, values, service, reply)
+      guard values.count > 1 else { return write(request, values, service, reply) }
+      return write(request, parts: values, service, reply, caller, needing: actions)
     }
     reply.examineBody { [self] (values: Result<[Range<Int>], OperationError>) in
       do throws(OperationError) {
@@ -191,7 +195,27 @@ extension HTTPFrontend {
         reply.fail(error)
       }
     } _: { bytes, start throws(OperationError) in
-      try StreamBody.records(inJSON: bytes, at: start)
+      let elements: [Range<Int>] = try StreamBody.records(inJSON: bytes, at: start)
+      return isEvent ? [start..<start + bytes.count] : elements
+    }
+  }
+
+  /// Writes a body that is too large for one record, unless the log is a queue: each part would be a job.
+  private func write(
+    _ request: StreamRequest, parts: [Range<Int>], _ service: LogService, _ reply: Reply,
+    _ caller: Caller, needing actions: [String]
+  ) {
+    let size: Int = reply.request.body.readableBytes
+    reply.run { [name = request.log] () throws(OperationError) in
+      try await service.core.catchUp(unlessItKnows: [name])
+      guard service.core.isQueue(name) else { return }
+      throw .recordTooLarge(size: size, limit: service.limits.recordBytes)
+    } then: { [self] in
+      // The rules may have changed meanwhile.
+      if let denial = gate.denial(of: actions, on: request.log, to: caller) {
+        return reply.fail(denial)
+      }
+      write(request, parts, service, reply)
     }
   }
 
@@ -277,7 +301,7 @@ extension HTTPFrontend {
     reply.fail(refusal, headers: headers)
   }
 
-  /// Like any PUT, succeeds if the log exists as the request would create it.
+  /// Like any PUT, succeeds if the log exists as the request would create it. An update may have changed all but its kind.
   private func create(
     _ name: String, _ config: LogConfig, _ service: LogService, _ reply: Reply, _ caller: Caller
   ) {
@@ -296,11 +320,13 @@ extension HTTPFrontend {
       look(at: name, from: .end, service, reply) { source in
         let log = source.log
         let has: LogConfig = service.core.config(of: log)
-        let hasPlain: Bool = LogSetting.all.allSatisfy { [0, has[$0]].contains(config[$0]) }
-        let isSame =
-          log.partitions == config.partitions && !log.isClosed
-          && config.expireIdleMs == has.expireIdleMs
-          && config.expiresUnixNano == has.expiresUnixNano && hasPlain
+        let hasSettings: Bool =
+          LogSetting.all.allSatisfy { [0, has[$0]].contains(config[$0]) }
+          && log.partitions == config.partitions && config.expireIdleMs == has.expireIdleMs
+          && config.expiresUnixNano == has.expiresUnixNano
+        let hasKind: Bool = LogSetting.ofKind.allSatisfy { [0, has[$0]].contains(config[$0]) }
+        let isSame: Bool =
+          (log.settings.wasSet ? hasKind : hasSettings) && !log.isClosed
           && MediaType.essence(of: log.contentType) == MediaType.essence(of: config.contentType)
         guard isNew || isSame else {
           return reply.fail(

@@ -38,7 +38,7 @@ struct WorkBody: Sendable {
     let body = JSONPart(bytes: bytes, name: "the body")
     var members: JSONMembers = try body.members(
       "worker", "instance", "logs", "max", "wait", "lease", "encoding", "receipt", "results",
-      "extend", "leave")
+      "extend", "leave", "onLost")
     members.removeNulls()
     guard let worker = members["worker"] else {
       throw body.wrong("has no \"worker\": give each worker a name of its own")
@@ -52,6 +52,15 @@ struct WorkBody: Sendable {
     }
     for log in try members["logs"]?.elements(atMost: Self.maxLogs) ?? [] {
       request.logs.append(try log.string())
+    }
+    if let choice = members["onLost"] {
+      guard source == .group else {
+        throw choice.wrong("is only for groups: a queue loses no jobs")
+      }
+      guard case let word = try choice.string(), word == "fail" || word == "skip" else {
+        throw choice.wrong("must be \"fail\" or \"skip\"")
+      }
+      request.skipsLost = word == "skip"
     }
     if let instance = members["instance"] {
       let text: [UInt8] = Array(try instance.string().utf8)

@@ -33,6 +33,7 @@ package final class Appender: @unchecked Sendable {
   private var fullBatches: [AppendBatch] = []
   private var spares: [AppendBatch] = []
   private var guarded: GuardedAppends = GuardedAppends()
+  private let pacer: WritePacer
   private var isTurnScheduled = false
   private lazy var tickQueue: TickQueue = .of(eventLoop)
   /// Nil if tracing is off.
@@ -46,6 +47,7 @@ package final class Appender: @unchecked Sendable {
     self.core = core
     runner = core.runner
     validator = core.validator
+    pacer = WritePacer(eventLoop, core)
     tracer = core.tracer.map(AppendTracer.init)
   }
 
@@ -271,10 +273,13 @@ package final class Appender: @unchecked Sendable {
     let batch = currentBatch(isStream: false)
     batch.begin()
     body.withUnsafeReadableBytes { bytes in
-      var record = RecordView()
-      for value in values {
-        record.value = UnsafeRawBufferPointer(rebasing: bytes[value])
-        batch.add(view: record)
+      request.encodedHeaders.withUnsafeBytes { headers in
+        var record = RecordView()
+        (record.headers, record.headerCount) = (headers, request.eventHeaders?.count ?? 0)
+        for value in values {
+          record.value = UnsafeRawBufferPointer(rebasing: bytes[value])
+          batch.add(view: record)
+        }
       }
     }
     if let log {
@@ -411,14 +416,20 @@ package final class Appender: @unchecked Sendable {
       guard !write.goesOn() else { return }
       guarded.remove(write)
     }
+    let now = NIODeadline.now().uptimeNanoseconds
     if batch.writtenAt > 0 {
-      let now = NIODeadline.now().uptimeNanoseconds
       core.onWrite(
         WriteTimes(
           requests: batch.count, queued: batch.writtenAt - min(batch.writtenAt, batch.receivedAt),
           committed: now - min(now, batch.writtenAt)))
     }
-    let isGuarded: Bool = write != nil
+    guard write == nil, let time = pacer.time(of: batch, at: now) else {
+      return answer(batch, term: term, isGuarded: write != nil)
+    }
+    pacer.hold(until: time) { self.answer(batch, term: term, isGuarded: false) }
+  }
+
+  private func answer(_ batch: AppendBatch, term: UInt64, isGuarded: Bool) {
     guard let rest = batch.answerAtOnce(term: term) else { return recycle(batch, isGuarded) }
     batch.answerFairly(rest, term: term) { self.recycle(batch, isGuarded) }
   }

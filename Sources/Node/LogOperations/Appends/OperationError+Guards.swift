@@ -11,6 +11,12 @@ extension OperationError {
       self.init(
         conflict: "id", why,
         "an id of this write belongs to a write that differs or is partly removed")
+    case .idExists:
+      self.init(
+        reason: .idExists,
+        "a write with these ids, keys and values is stored, at offset \(why.number) of the log \"\(log)\", but it has other "
+          + "headers, or its other records are gone: nothing was written",
+        metadata: [("log", log), ("offset", "\(why.number)"), ("term", "id")])
     case .repeatedID:
       // No conflict, because a client would read again and repeat the write for ever.
       self.init(

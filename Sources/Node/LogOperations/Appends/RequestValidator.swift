@@ -146,6 +146,13 @@ package final class RequestValidator: Sendable {
       throw .invalid("records", "the request has no record")
     }
     for value in values { if let refusal = refusal(ofSize: value.count) { throw refusal } }
+    if let headers = request.eventHeaders, let value = values.first {
+      // An event is refused like the same record on another route.
+      var (record, checked) = (LogAPI.Record(), CheckedRecords(self))
+      record.value = [UInt8](repeating: 0, count: value.count)
+      record.headers = headers
+      try checked.add(record)
+    }
     var write = request.write
     write.creates = try request.creates?.settings(isNew: true, now: clock())
     return write

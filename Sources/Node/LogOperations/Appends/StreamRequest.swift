@@ -2,6 +2,7 @@ import ClusterProtocol
 import TextFormats
 package import LogAPI
 import Replication
+import Protobuf
 import Raft
 
 /// A write of the Durable Streams protocol: it creates a log, appends to it, closes it, or several of these at once.
@@ -15,6 +16,8 @@ package struct StreamRequest {
   package var producer: (id: String, epoch: UInt64, sequence: UInt64)?
   /// The header Stream-Seq; empty if there is none.
   package var order = ""
+  /// Set if the body is the data of one event: the headers of its record.
+  package var eventHeaders: [LogAPI.Header]?
 
   package init(log: String) { self.log = log }
 
@@ -41,6 +44,14 @@ package struct StreamRequest {
         reason: .contentTypeMismatch,
         "the log has the content type \(MediaType.bytes): send that as Content-Type")
     }
+  }
+
+  /// `eventHeaders` as they are stored: as the fields of a record that has nothing else.
+  var encodedHeaders: [UInt8] {
+    guard let eventHeaders else { return [] }
+    var record = Record()
+    record.headers = eventHeaders
+    return record.serialized()
   }
 
   /// Whether it may be repeated if its outcome is unknown.

@@ -237,10 +237,18 @@ struct GroupChanges {
     if let conflict = conflicts.first(where: \.exists) {
       throw .invalid(conflict.field, "cannot be combined with `\(conflict.other)`")
     }
+    let hasSettings: Bool =
+      request.clearMaxAttempts || request.clearDeadLetterLog || !config.serialized().isEmpty
+    guard hasSettings || request.pause || request.resume else {
+      throw .invalid(
+        "config",
+        "the request changes nothing. To end a pause, set `resume`; `pause: false` does not")
+    }
     let outcome: GroupOutcome = try await define(
       config, nil, existing: existing(), writesLetters: false
     ) {
       var update: GroupUpdate = GroupUpdate($0)
+      update.definition.settings.wasSet = hasSettings && core.recordsUpdates
       update.clearsMaxAttempts = request.clearMaxAttempts
       update.clearsDeadLetterLog = request.clearDeadLetterLog
       if request.pause || request.resume { update.isPaused = request.pause }

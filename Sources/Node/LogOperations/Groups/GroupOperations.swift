@@ -233,6 +233,7 @@ package struct GroupOperations: Sendable {
     (info.paused, info.failing) = (group.settings.isPaused, group.isFailing)
     info.isolatedSlots = UInt32(group.slots.count(where: \.isIsolated))
     info.deadLettersWaiting = waitingLetters(of: group)
+    info.wasSet = group.settings.wasSet
     info.redriving = group.letters.queue.letterCount
     let (lowest, isOneLog) = (group.lowestPosition, group.source.log != nil)
     let found = try? await core.lookUp(in: group.source, for: subject, until: deadline) {

@@ -18,6 +18,9 @@ final class FilteredRead {
     let delivery: DeliveryTracer?
   }
 
+  /// In a compacted log, a search of more offsets has an index built. In another named log, it uses one that exists.
+  private static let maxScannedOffsets: Int = 1_024
+
   /// How many more records the read may return.
   private(set) var remaining: UInt64
   private(set) var delivered: UInt64 = 0
@@ -62,6 +65,9 @@ final class FilteredRead {
     search.unsearched = offsets
     search.maxRecords = min(limits.records, Int(clamping: remaining))
     search.maxBytes = limits.bytes
+    search.demandsIndex =
+      offsets.count > Self.maxScannedOffsets
+      && (log.compacts || log.id != 0 && context.loop.core.indexes.isDemanded(log.id))
     let applied: AppliedLog = try context.loop.core.applied(log)
     let delivery: DeliveryTracer? = context.deliveryTracer(of: log.name)
     return try context.step(of: search, in: applied, mayStay: !isLong) {
@@ -72,7 +78,8 @@ final class FilteredRead {
         records: search.takeMatches().map { FilteredRecord($0, omitsValue: omitsValues) },
         unsearched: rest,
         lowest: search.isBackward && !rest.isEmpty ? rest.upperBound : offsets.lowerBound,
-        start: applied.isIndexed ? nil : applied.offsets.lowerBound, failure: step.failure,
+        start: search.usesIndex(in: applied) ? nil : applied.offsets.lowerBound,
+        failure: step.failure,
         delivery: delivery)
       return .more
     }

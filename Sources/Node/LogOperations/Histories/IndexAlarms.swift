@@ -34,7 +34,7 @@ extension IndexDelay {
   fileprivate var text: String {
     switch self {
     case .behind:
-      "is behind, so histories are slow and guarded writes can time out: wait, or write more slowly"
+      "is behind, so histories are slow and guarded writes can time out: writers are slowed down until it has caught up"
     case .lacksSpace: "lacks disk space, so it gets slow: free some, or enlarge the disk"
     case .failed: "cannot read its records or write its files: this server's log says why"
     }

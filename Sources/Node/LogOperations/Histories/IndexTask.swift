@@ -1,6 +1,5 @@
 package import CommitLog
 import Indexing
-import LogState
 import Replication
 import ReplicaAccess
 import Synchronization
@@ -37,7 +36,7 @@ package final class IndexTask: Sendable {
         var pause: Duration? = IndexTask.delay
         while let time = pause, (try? await Task.sleep(for: time)) != nil {
           let isIdle: Bool = await withCheckedContinuation { done in
-            thread.run { done.resume(returning: IndexTask.work(parts.value, runner, stop)) }
+            thread.run { done.resume(returning: IndexTask.work(parts.value, core, stop)) }
           }
           pause = isIdle ? nil : IndexTask.rest
         }
@@ -71,7 +70,7 @@ package final class IndexTask: Sendable {
   /// Returns whether all work is done.
   private static func work(
     _ parts: (worker: IndexWorker<LinuxDisk>, reader: LogReader<LinuxDisk>),
-    _ runner: any ReplicaAccess, _ stop: StopFlag
+    _ core: LogServiceCore, _ stop: StopFlag
   ) -> Bool {
     var (outcome, retried): (IndexWorker<LinuxDisk>.Outcome, ContinuousClock.Instant?) = (
       .worked, nil
@@ -81,10 +80,7 @@ package final class IndexTask: Sendable {
         parts.worker.retry()
         retried = .now
       }
-      outcome = parts.worker.step(parts.reader) {
-        let state: CommittedLogs = runner.logs
-        return (state.named, state.histories.current, state.index)
-      }
+      outcome = parts.worker.step(parts.reader) { core.appliedState }
     }
     return outcome == .idle
   }

@@ -36,7 +36,7 @@ extension ReadContext {
     then rest: @escaping (SearchStep) throws(OperationError) -> ReadStep
   ) throws(OperationError) -> ReadStep {
     var search: TermSearch = search
-    if mayStay, log.isIndexed {
+    if mayStay, search.usesIndex(in: log) {
       let quick: SearchStep = SearchStep(search, in: log, loop.core, loop.logReader, reach: .memory)
       guard quick.search.progress == .unfinished else { return try rest(quick) }
       search = quick.search
@@ -50,6 +50,15 @@ extension ReadContext {
 }
 
 extension LogServiceCore {
+  /// All logs as of the last applied entry.
+  var appliedState: AppliedState {
+    let state: CommittedLogs = runner.logs
+    let start: UInt64 = min(runner.available.lowerBound, state.defaultEnd)
+    return AppliedState(
+      state.named, defaultLog: start..<state.defaultEnd, history: state.histories.current,
+      entry: state.index)
+  }
+
   /// The log as of the last applied entry.
   func applied(_ log: LogHandle) throws(OperationError) -> AppliedLog {
     guard log.id != 0 else { return AppliedLog(defaultLog: log.offsets) }

@@ -49,12 +49,10 @@ package final class KeyLookup: TailWaiter, OpenCall {
 
   /// Call when the caller has left.
   package func cancel() {
-    if stopWaiting() { search = nil }
-    guard done.take() != nil, let search, !loop.core.keyMaps.beginUnattended(search.scope) else {
-      return
-    }
+    stopWaiting()
     job?.cancel()
-    self.search = nil
+    done = nil
+    search = nil
   }
 
   private func begin(_ request: GetLatestRequest) {
@@ -62,7 +60,7 @@ package final class KeyLookup: TailWaiter, OpenCall {
       let search: KeySearch = try KeySearch(request, loop.core)
       self.search = search
       var use: ReadReports.Use?
-      loop.readReports.keep(loop.core.runner.log(id: search.scope.log), with: &use, by: subject)
+      loop.readReports.keep(loop.core.runner.log(id: search.log), with: &use, by: subject)
       stepOnLoop()
     } catch {
       finish(.failure(error))
@@ -83,8 +81,7 @@ package final class KeyLookup: TailWaiter, OpenCall {
     case .success(let response?): finish(.success(response))
     case .success(nil):
       if let open = search?.wait { return wait(for: open) }
-      guard let pause = search?.pause else { return stepOffLoop() }
-      loop.eventLoop.assumeIsolated().scheduleTask(in: pause) { self.stepOffLoop() }
+      stepOffLoop()
     }
   }
 
@@ -102,7 +99,7 @@ package final class KeyLookup: TailWaiter, OpenCall {
 
   private func finish(_ result: Result<GetLatestResponse, OperationError>) {
     stopWaiting()
-    if let search = search.take(), done == nil { loop.core.keyMaps.endUnattended(search.scope) }
+    search = nil
     done.take()?(result)
   }
 
@@ -110,7 +107,6 @@ package final class KeyLookup: TailWaiter, OpenCall {
 
   private func wait(for open: KeyWait) {
     guard !loop.isDraining else { return drain() }
-    guard done != nil else { return finish(.failure(open.error)) }
     guard let (log, offset) = open.event(after: loop.core.runner.logs) else { return stepOffLoop() }
     let timer: Scheduled<Void> = loop.eventLoop.assumeIsolated().scheduleTask(deadline: waitEnd) {
       if self.waiting != nil { self.finish(.failure(open.error)) }

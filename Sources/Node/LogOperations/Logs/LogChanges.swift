@@ -45,7 +45,7 @@ extension MethodCall {
 
   fileprivate func updateLog(_ request: UpdateLogRequest) async throws(OperationError) -> LogInfo {
     let name: String = request.name
-    let settings = try (request.config ?? LogConfig()).settings(isNew: false, now: core.clock())
+    var settings = try (request.config ?? LogConfig()).settings(isNew: false, now: core.clock())
     if let config = request.config,
       max(config.retentionBytes, config.retentionMs, config.retentionRecords) > 0
     {
@@ -59,7 +59,30 @@ extension MethodCall {
       throw OperationError(.log(.partitions(LogName.default, .plainLog)))
     }
     try request.config?.check(for: name)
+    settings.wasSet = core.recordsUpdates
+    if settings.index != 0 { try await keepInheritedLimits(of: name, in: &settings) }
     return try await core.describe(name, after: .update(settings), by: rights)
+  }
+
+  /// An indexed log inherits no limits. So a change that turns the index on or off makes those in force the log's own: otherwise
+  /// the log would begin to fill the disk, or to lose its histories.
+  private func keepInheritedLimits(of name: String, in change: inout LogSettings)
+    async throws(OperationError)
+  {
+    try requireLeader()
+    try await core.runner.catchUp()
+    guard let old = core.runner.logs.named[name]?.settings, case var settings = old,
+      (try? settings.merge(change)) != nil
+    else { return }
+    let after: Retention = core.runner.retention(settings).limits
+    settings.index = old.index
+    let kept: Retention = core.runner.retention(settings).limits
+    if kept.bytes != after.bytes {
+      change.retentionBytes = kept.bytes == 0 ? -1 : Int64(clamping: kept.bytes)
+    }
+    if kept.age != after.age {
+      change.retentionMs = kept.age == 0 ? -1 : Int64(kept.age / 1_000_000)
+    }
   }
 
   fileprivate func closeLog(_ request: CloseLogRequest) async throws(OperationError) -> LogInfo {
@@ -104,6 +127,10 @@ extension LogConfig {
 }
 
 extension LogServiceCore {
+  /// Whether an update may set `wasSet` in the settings of a log or group. From then on, a creation "if it does not exist"
+  /// accepts other values: otherwise an operator's change would keep every instance of an application from starting.
+  var recordsUpdates: Bool { runner.logs.featureLevel >= FeatureLevel.version21 }
+
   fileprivate func describe(
     _ name: String, after action: LogRequest.Action, by rights: CallRights
   ) async throws(OperationError) -> LogInfo {

@@ -136,6 +136,7 @@ extension LogServiceCore {
     info.name = log.name
     info.config = config(log.settings)
     (info.closed, info.isQueue) = (log.isClosed, log.isQueue)
+    info.wasSet = log.settings.wasSet
     info.startOffset = log.offsets.lowerBound
     info.endOffset = log.offsets.upperBound
     info.stableOffset = info.endOffset

@@ -51,7 +51,8 @@ struct QueueCommands: MethodTarget {
     let settings: LogSettings = try (request.config ?? QueueConfig()).settings(isNew: true)
     let info: QueueInfo = try await change(
       request.queue, .create(settings, ifNotExists: request.ifNotExists))
-    var wanted: QueueConfig = request.config ?? QueueConfig()
+    let wasSet: Bool = core.runner.logs.named[info.name]?.settings.wasSet == true
+    var wanted: QueueConfig = wasSet ? QueueConfig() : request.config ?? QueueConfig()
     wanted.contentType = settings.contentType
     let others: [String] = wanted.differences(from: info.config ?? QueueConfig())
     guard others.isEmpty || !request.ifNotExists else {
@@ -64,7 +65,9 @@ struct QueueCommands: MethodTarget {
   }
 
   func update(_ request: UpdateQueueRequest) async throws(OperationError) -> QueueInfo {
-    let settings: LogSettings = try (request.config ?? QueueConfig()).settings(isNew: false)
+    let config: QueueConfig = request.config ?? QueueConfig()
+    var settings: LogSettings = try config.settings(isNew: false)
+    settings.wasSet = core.recordsUpdates && !config.differences(from: QueueConfig()).isEmpty
     return try await change(queue(request.queue).name, .update(settings))
   }
 

@@ -261,6 +261,10 @@ package final class LogSource: ReadSource {
     case .offset(let start):
       if start.history != nil { resumed = start }
       try checkHistory()
+      // A read with a guard is linearizable, so that offset is of another log, or from before a restore.
+      guard start.offset <= end || !request.wantsGuard else {
+        throw .offsetOutOfRange(offset: start.offset, available: log.offsets)
+      }
       try seekPastLoss(to: start.offset)
     case .issued(let start):
       try checkOrigin(of: start)

@@ -26,8 +26,6 @@ package final class LogService: Sendable {
 
   /// Wakes the consumers that wait for records of the logs with these ids; nil: of any. Call on the same thread.
   package func logsChanged(_ logs: [UInt64]?) {
-    // First, because a look-up that is woken relies on it.
-    core.keyMaps.changed(logs)
     for ofLoop in waiters { ofLoop.changed(logs) }
     core.sourceWatch.changed(logs)
     core.indexes.noteChanges(of: logs)

@@ -5,6 +5,7 @@ package import LogAPI
 import Replication
 import Raft
 package import Serving
+import Synchronization
 
 /// The parts that all calls of the log service share: log, limits, clock and reader threads.
 package final class LogServiceCore: Sendable {
@@ -21,10 +22,11 @@ package final class LogServiceCore: Sendable {
   /// Takes over the reads of both that need the bucket.
   package let bucketThreads: BucketThreads
   let sourceWatch: SourceWatch
-  let keyMaps: KeyMaps
   let indexes: TermIndexes<LinuxDisk>
   /// Says that `indexes` has work for the `IndexTask`.
   let indexSignals: AsyncStream<Void>
+  /// Until when a guarded write counts as waiting for an index, in nanoseconds of uptime: see `WritePacer`.
+  let guardsWaitUntil: Atomic<UInt64> = .init(0)
   let sharedChunks = SharedChunks()
   let sharedSearches = SharedSearches()
   package let validator: RequestValidator
@@ -68,7 +70,6 @@ package final class LogServiceCore: Sendable {
     assignments = AssignmentWatch(runner)
     tracer = runner.tracer
     sourceWatch = SourceWatch(runner)
-    keyMaps = KeyMaps(runner)
     (indexes, indexSignals) = IndexTask.makeIndexes(of: runner.log.engine)
     self.limits = limits
     self.clock = clock

@@ -70,8 +70,7 @@ final class CompactionPass {
     case .mapping:
       let before: Int = index.work
       let progress: KeyIndex.Progress = try index.update(
-        from: reader, of: log.parts, in: new.clamped(to: log.offsets), maxRecords: left,
-        reach: reader.reach)
+        from: reader, of: log.parts, in: new.clamped(to: log.offsets), maxRecords: left)
       left -= index.work - before
       if progress != .behind { endMapping(log, vectorBytes: vectorBytes) }
     case .measuring(var vector, let before, var peak):

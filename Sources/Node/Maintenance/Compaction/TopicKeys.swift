@@ -29,7 +29,7 @@ final class TopicKeys {
     words = [UInt64](repeating: 0, count: count)
     self.secret = secret
     share = budget.ofPasses
-    reservedBytes = budget.ofPasses.reserve(8 * count, evicts: false) ? 8 * count : 0
+    reservedBytes = budget.ofPasses.reserve(8 * count) ? 8 * count : 0
   }
 
   deinit { share.release(reservedBytes) }

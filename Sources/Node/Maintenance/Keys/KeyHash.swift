@@ -44,17 +44,6 @@ package struct KeyHash: Equatable {
     }
   }
 
-  /// An index of a topic has the number of a partition in the highest bits of `low`.
-  private static let partitionShift: UInt64 = 48
-
-  var partition: Int { Int(low >> Self.partitionShift) }
-
-  func inPartition(_ number: Int) -> KeyHash {
-    var hash: KeyHash = self
-    hash.low = low & (1 << Self.partitionShift - 1) | UInt64(number) << Self.partitionShift
-    return hash
-  }
-
   init() {}
 
   package init(_ bytes: UnsafeRawBufferPointer, secret: (UInt64, UInt64)) {

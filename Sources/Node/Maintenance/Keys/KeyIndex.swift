@@ -1,13 +1,12 @@
 package import CommitLog
 import Protobuf
 
-/// The last offset of each key of one log, or of each partition of a topic, in 30 to 38 bytes a key. One thread at a time may use it.
+/// The last offset of each key of one log, in 30 to 38 bytes a key. One thread at a time may use it.
 package final class KeyIndex: @unchecked Sendable {
   package enum Progress: Sendable {
     case current
     /// The step is used up.
     case behind
-    case wouldBlock
     /// There is no memory for the key of the record at `end`.
     case full
   }
@@ -15,13 +14,12 @@ package final class KeyIndex: @unchecked Sendable {
   /// From so many keys on there are `manyTables`, so that growth needs neither a long pause nor a second copy of all keys.
   private static let manyKeys: Int = 16_384
   private static let manyTables: Int = 256
-  package static let readBytes: Int = 256 << 10
+  static let readBytes: Int = 256 << 10
 
   private let share: KeyIndexBudget.Share
   private let secret: (UInt64, UInt64)
   private var tables: [KeyTable] = [KeyTable()]
-  /// By partition.
-  private var cursors: [LogCursor] = []
+  private var cursor: LogCursor = .init(nextOffset: 0)
   private var keyedRecords: UInt64 = 0
   private(set) var bytes: Int = 0
   /// The sum of `StoredRecords.Element.work` over all that was read.
@@ -34,75 +32,47 @@ package final class KeyIndex: @unchecked Sendable {
   deinit { share.release(bytes) }
 
   /// All records before this offset are mapped.
-  var end: UInt64 { end(of: 0) }
+  var end: UInt64 { cursor.nextOffset }
   var keys: Int { tables.reduce(0) { $0 + $1.count } }
   /// How many of the mapped records are not the last of their key.
   package var superseded: UInt64 { keyedRecords - UInt64(keys) }
 
-  func cursor(of partition: Int) -> LogCursor {
-    partition < cursors.count ? cursors[partition] : LogCursor(nextOffset: 0)
-  }
-
-  func end(of partition: Int) -> UInt64 {
-    partition < cursors.count ? cursors[partition].nextOffset : 0
-  }
-
-  /// Has the records of a partition mapped again. Until that is done, a key's offset may not be its last.
-  func rewind(_ partition: Int) { cursors[partition] = LogCursor(nextOffset: 0) }
-
   /// The record may be a tombstone, and may have been deleted or removed since.
-  func lastOffset(of key: [UInt8]) -> UInt64? {
-    key.withUnsafeBytes { lastOffset(ofBytes: $0) }
-  }
-
   func lastOffset(ofBytes key: UnsafeRawBufferPointer) -> UInt64? {
-    let hash = KeyHash(key, secret: secret).inPartition(0)
+    let hash = KeyHash(key, secret: secret)
     return tables[Self.table(of: hash, among: tables.count)].offset(of: hash)
   }
 
-  /// The last offset of a key in each partition that has one.
-  func lastOffsets(of key: [UInt8]) -> [(partition: Int, offset: UInt64)] {
-    let hash: KeyHash = key.withUnsafeBytes { KeyHash($0, secret: secret) }
-    return tables[Self.table(of: hash, among: tables.count)].slots(ofAnyPartition: hash).map {
-      (partition: $0.hash.partition, offset: $0.end - 1)
-    }
-  }
-
-  /// Maps the next of these records. Large ones count several times for `maxRecords`.
+  /// Maps the next of these records. Large ones count several times for `maxRecords`. Waits for the disk.
   package func update<D: Disk>(
-    from reader: LogReader<D>, of log: PartTree, as partition: Int = 0, in offsets: Range<UInt64>,
-    maxRecords: Int, reach: Reach
+    from reader: LogReader<D>, of log: PartTree, in offsets: Range<UInt64>, maxRecords: Int
   ) throws(CommitLogError) -> Progress {
-    while cursors.count <= partition { cursors.append(LogCursor(nextOffset: 0)) }
-    if end(of: partition) < offsets.lowerBound {
-      cursors[partition] = LogCursor(nextOffset: offsets.lowerBound)
-    }
+    if end < offsets.lowerBound { cursor = LogCursor(nextOffset: offsets.lowerBound) }
     let before: Int = work
-    while end(of: partition) < offsets.upperBound {
+    while end < offsets.upperBound {
       guard work - before < maxRecords else { return .behind }
-      var (next, refused): (LogCursor, UInt64?) = (cursors[partition], nil)
+      var (next, refused): (LogCursor, UInt64?) = (cursor, nil)
       let outcome: ReadOutcome = try reader.read(
         &next, of: log, limit: offsets.upperBound, maxRecords: maxRecords - (work - before),
-        maxBytes: Self.readBytes,
-        reach: reach
-      ) { refused = add($0, to: partition, evicts: reach != .memory) }
-      cursors[partition] = refused.map { LogCursor(nextOffset: $0) } ?? next
-      guard outcome == .run else { return outcome == .atEnd ? .current : .wouldBlock }
-      guard refused == nil else { return reach == .memory ? .wouldBlock : .full }
+        maxBytes: Self.readBytes
+      ) { refused = add($0) }
+      cursor = refused.map { LogCursor(nextOffset: $0) } ?? next
+      guard outcome == .run else { return .current }
+      guard refused == nil else { return .full }
     }
     return .current
   }
 
   /// Returns the offset of the first record for which there is no memory.
-  private func add(_ run: RecordRun, to partition: Int, evicts: Bool) -> UInt64? {
+  private func add(_ run: RecordRun) -> UInt64? {
     for record in StoredRecords(run) {
       work += record.work
       guard let key = record.keyAndKind?.key else { continue }
-      let hash = KeyHash(key, secret: secret).inPartition(partition)
+      let hash = KeyHash(key, secret: secret)
       while case let place = Self.table(of: hash, among: tables.count),
         !tables[place].set(record.offset, of: hash)
       {
-        guard grow(place, evicts: evicts) else { return record.offset }
+        guard grow(place) else { return record.offset }
       }
       keyedRecords += 1
     }
@@ -113,7 +83,7 @@ package final class KeyIndex: @unchecked Sendable {
     Int(truncatingIfNeeded: hash.low) & (count - 1)
   }
 
-  private func grow(_ place: Int, evicts: Bool) -> Bool {
+  private func grow(_ place: Int) -> Bool {
     let used: [KeyTable.Slot] = tables[place].used
     var groups: [[KeyTable.Slot]] = [used]
     if tables.count == 1, used.count >= Self.manyKeys {
@@ -122,23 +92,10 @@ package final class KeyIndex: @unchecked Sendable {
     }
     let new: [KeyTable] = groups.map { KeyTable($0) }
     let added: Int = new.reduce(0) { $0 + $1.bytes } - tables[place].bytes
-    guard share.reserve(added, evicts: evicts) else { return false }
+    guard share.reserve(added) else { return false }
     bytes += added
     tables.replaceSubrange(place...place, with: new)
     return true
-  }
-
-  /// Forgets the keys whose last record is gone.
-  func purge(keeping isKept: (_ partition: Int, _ offset: UInt64) -> Bool) {
-    for place in tables.indices {
-      let new: KeyTable = KeyTable(
-        tables[place].slots.filter { $0.end > 0 && isKept($0.hash.partition, $0.end - 1) })
-      let freed: Int = tables[place].bytes - new.bytes
-      guard freed >= 0 else { continue }
-      share.release(freed)
-      bytes -= freed
-      tables[place] = new
-    }
   }
 }
 

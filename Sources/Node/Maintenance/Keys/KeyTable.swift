@@ -31,16 +31,6 @@ struct KeyTable {
     return end == 0 ? nil : end - 1
   }
 
-  /// The slots of a key in all partitions. They have the same first place, so no free slot lies between them.
-  func slots(ofAnyPartition hash: KeyHash) -> [Slot] {
-    var (found, next): ([Slot], Int) = ([], firstPlace(of: hash))
-    while !slots.isEmpty, case let slot = slots[next], slot.end != 0 {
-      if slot.hash == hash.inPartition(slot.hash.partition) { found.append(slot) }
-      next = next + 1 == slots.count ? 0 : next + 1
-    }
-    return found
-  }
-
   /// Returns false if the key is new, and four fifths of the slots are used.
   mutating func set(_ offset: UInt64, of hash: KeyHash) -> Bool {
     guard !slots.isEmpty else { return false }

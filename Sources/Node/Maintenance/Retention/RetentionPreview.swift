@@ -52,7 +52,6 @@ extension StartSearch {
     run.settings = settings
     let end = try engine.endOfExpired(
       run.defaults.limits(of: settings), now: run.now, keeping: run.hold,
-      isShared: run.logs.wasUsed,
       reach: reader.reach)
     return max(end, firstKeptRecord())
   }

@@ -83,7 +83,6 @@ final class StartSearch<D: Disk> {
     var start = run.start
     if let target = try engine.retentionTarget(
       run.defaults.limits(of: run.settings), now: run.now, keeping: run.hold,
-      isShared: run.logs.wasUsed,
       reach: reader.reach), target.index <= run.applied
     {
       start = LogStart(

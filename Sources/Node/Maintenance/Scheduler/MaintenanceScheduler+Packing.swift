@@ -38,7 +38,7 @@ extension MaintenanceScheduler {
     guard settings.packs, facts.has(FeatureLevel.packs) else { return false }
     // The default log alone dies segment by segment. Only its open segment and the entries of commands are left to free.
     return facts.applied.logs.wasUsed || engine.lastPacked > 0
-      || facts.applied.erasures.lastSweep > 0
+      || facts.applied.erasures.lastSweep > 0 || engine.isMostlyCommands
       || facts.has(FeatureLevel.segmentPacks) && pressure(facts) == .full
   }
 

@@ -1,16 +1,16 @@
 import CommitLog
 import Indexing
 import LogState
-import Protobuf
 import Terms
 
 /// Looks for the companions of a write whose ids all exist: its records without an id, and those for logs without an index.
 ///
 /// A duplicate is acknowledged, so each of its records has to be stored. A companion must lie where the same write would have put
-/// it: beside the first id of its request, or in another log in the entry of the write's first id. One that differs or is gone
-/// makes the write a conflict. It is a value, so a step can run on a copy.
+/// it: beside the first id of its request, or in another log in the entry of the write's first id. One that differs makes the
+/// write a conflict. One that may be gone, as a job is once it has run, leaves that in doubt. It is a value, so a step can run on a
+/// copy.
 struct CompanionSearch: Sendable {
-  enum Progress { case found, missing, unfinished }
+  enum Progress { case found, different, doubtful, unfinished }
 
   private struct Request: Sendable {
     /// In the write.
@@ -20,26 +20,32 @@ struct CompanionSearch: Sendable {
     let count: Int
     /// By their places in the request.
     var missing: [Int: RecordContent]
+    let isQueue: Bool
   }
 
   private let logs: LogTable
   /// The last one is next.
   private var requests: [Request] = []
+  private var isDoubtful: Bool = false
   private var running: (log: AppliedLog, search: TermSearch)?
 
   /// Nil if the write has no companion.
-  init?(_ written: [AppendBatch.AtomicRequest], in logs: LogTable) {
+  /// - Parameter known: the requests that need no search.
+  init?(_ written: [AppendBatch.AtomicRequest], without known: Set<Int>, in logs: LogTable) {
     self.logs = logs
-    for (number, each) in written.enumerated() {
-      let isIndexed: Bool = each.log.flatMap { logs[$0] }?.isIndexed ?? false
+    for (number, each) in written.enumerated() where !known.contains(number) {
+      let log: NamedLog? = each.log.flatMap { logs[$0] }
       var (rest, missing): (BatchRecords, [Int: RecordContent]) = (each.records, [:])
       while let record = rest.next() {
-        guard !isIndexed || RecordContent.ids(in: record.headers).isEmpty else { continue }
-        missing[each.records.count - rest.count - 1] = RecordContent(record)
+        let content = RecordContent(record)
+        guard log?.isIndexed != true || content.ids.isEmpty else { continue }
+        missing[each.records.count - rest.count - 1] = content
       }
       guard !missing.isEmpty else { continue }
       requests.append(
-        Request(number: number, log: each.log, count: each.records.count, missing: missing))
+        Request(
+          number: number, log: each.log, count: each.records.count, missing: missing,
+          isQueue: log?.isQueue == true))
     }
     guard !requests.isEmpty else { return nil }
   }
@@ -54,30 +60,49 @@ struct CompanionSearch: Sendable {
     guard let request = requests.last else { return .found }
     guard reach != .memory else { return .unfinished }
     if running == nil {
-      guard let log = applied(of: request, like: anchor.log, reader) else { return .missing }
+      guard let log = applied(of: request, like: anchor.log, reader) else { return .different }
       if offsets[request.number].isEmpty {
-        guard let start = try Self.start(in: log, beside: anchor, reader) else { return .missing }
+        guard let start = try Self.start(in: log, beside: anchor, reader) else {
+          return finishRequest(in: log)
+        }
         offsets[request.number] = Array(start..<start + UInt64(request.count))
       }
       let wanted: [UInt64] = request.missing.keys.map { offsets[request.number][$0] }
       let range: Range<UInt64> = (wanted.min() ?? 0)..<(wanted.max() ?? 0) + 1
       running = (log, TermSearch(TermSet(), in: range.clamped(to: log.offsets)))
     }
-    guard case (let log, var search)? = running else { return .missing }
+    guard case (let log, var search)? = running else { return .different }
     let progress: TermSearch.Progress = try search.step(in: log, indexes, reader, reach: reach)
     let open: OpenOffsets = OpenOffsets(in: log.id, of: logs)
     var stored: [UInt64: RecordContent] = [:]
     for match in search.takeMatches() where open.producer(at: match.offset) == nil {
-      stored[match.offset] = match.record.withUnsafeBytes { RecordContent(encoded: $0) }
+      stored[match.offset] = RecordContent(encoded: match.record)
     }
-    let own: [UInt64] = offsets[request.number]
-    let missing: [Int: RecordContent] = request.missing.filter { stored[own[$0.key]] != $0.value }
-    requests[requests.count - 1].missing = missing
+    for (place, own) in request.missing {
+      guard let other = stored[offsets[request.number][place]] else { continue }
+      switch own.likeness(to: other) {
+      case .same: break
+      // A queue would drop such a job, too.
+      case .otherHeaders: isDoubtful = isDoubtful || !request.isQueue || own.ids.isEmpty
+      case .different:
+        // If the first of several jobs has ended, the offsets are those of the others.
+        guard request.isQueue, request.count > 1, own.ids.isEmpty || own.ids != other.ids else {
+          return .different
+        }
+        continue
+      }
+      requests[requests.count - 1].missing[place] = nil
+    }
     running = progress == .finished ? nil : (log, search)
-    guard progress == .finished else { return .unfinished }
-    guard missing.isEmpty else { return .missing }
-    requests.removeLast()
-    return requests.isEmpty ? .found : .unfinished
+    return progress == .finished ? finishRequest(in: log) : .unfinished
+  }
+
+  private mutating func finishRequest(in log: AppliedLog) -> Progress {
+    if !requests.removeLast().missing.isEmpty {
+      guard log.offsets.lowerBound > 0 || log.parts.removed.count > 0 else { return .different }
+      isDoubtful = true
+    }
+    return !requests.isEmpty ? .unfinished : isDoubtful ? .doubtful : .found
   }
 
   private func applied<D: Disk>(of request: Request, like other: AppliedLog, _ reader: LogReader<D>)
@@ -97,35 +122,5 @@ struct CompanionSearch: Sendable {
       first.entry == entry
     else { return nil }
     return first.offset
-  }
-}
-
-/// What a record must share with a stored one to be its repeat.
-struct RecordContent: Sendable, Equatable {
-  private(set) var key: [UInt8] = []
-  private(set) var value: [UInt8] = []
-  let ids: [[UInt8]]
-
-  init(_ record: RecordFields) {
-    (key, value, ids) = ([UInt8](record.key), [UInt8](record.value), Self.ids(in: record.headers))
-  }
-
-  /// - Parameter record: a log.v1.Record.
-  init(encoded record: UnsafeRawBufferPointer) {
-    ids = Self.ids(in: record)
-    var reader: WireReader = WireReader(record)
-    while let tag = try? reader.next() {
-      switch tag {
-      case .length(1): value = (try? reader.byteArray()) ?? value
-      case .length(8): key = (try? reader.byteArray()) ?? key
-      default: try? reader.skip(tag)
-      }
-    }
-  }
-
-  static func ids(in record: UnsafeRawBufferPointer) -> [[UInt8]] {
-    var ids: [[UInt8]] = []
-    RecordTerm.forEach(in: record) { if $0 == .id { ids.append([UInt8]($1)) } }
-    return ids
   }
 }

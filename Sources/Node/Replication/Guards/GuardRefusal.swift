@@ -20,6 +20,8 @@ package struct GuardRefusal: Hashable, Sendable {
     case tooManyTags, tooManyIDs, compacted
     /// The guard is stale.
     case erased
+    /// The receiving server makes this of an `idConflict` that may be a repeat.
+    case idExists
   }
 
   package let kind: Kind

@@ -21,10 +21,9 @@ package struct VerdictSearch: Sendable {
   private struct Identified: Sendable {
     /// In its request.
     let place: Int
-    let key: [UInt8]
-    let value: [UInt8]
-    /// A stored record with this id; if there are several, one with the same key and value.
-    var found: (offset: UInt64, isSame: Bool)?
+    let content: RecordContent
+    /// A stored record with this id; if there are several, the most similar one.
+    var found: (offset: UInt64, likeness: RecordContent.Likeness)?
   }
 
   private struct Request: Sendable {
@@ -46,6 +45,8 @@ package struct VerdictSearch: Sendable {
   /// So many ids are still quick enough for an event loop.
   private static let idsPerTask: Int = 32
 
+  /// Whether a conflict of ids that it has found may as well be a repeat: other headers differ, or companions may be gone.
+  package private(set) var mayBeRepeat: Bool = false
   private let logs: LogTable
   private var requests: [Request] = []
   /// The last one is next.
@@ -55,7 +56,11 @@ package struct VerdictSearch: Sendable {
 
   /// - Parameter batch: has only this write. Each of its requests has a `WriteCheck`.
   /// - Parameter entry: the last one that `logs` reflects, which is committed.
-  package init(_ batch: AppendBatch, in logs: LogTable, history: UInt64, entry: UInt64) {
+  /// - Parameter knownJobs: by request, the offsets of jobs whose ids their queue remembers.
+  package init(
+    _ batch: AppendBatch, in logs: LogTable, history: UInt64, entry: UInt64,
+    knownJobs: [Int: [UInt64]] = [:]
+  ) {
     self.logs = logs
     var guardTasks: [Task] = []
     var countTasks: [Task] = []
@@ -63,6 +68,7 @@ package struct VerdictSearch: Sendable {
       let guards: [WriteCheck.Guard] = written.check?.guards ?? []
       var request: Request = Request(count: written.records.count, verdict: Verdict())
       request.verdict.guards = written.check?.verdict.guards ?? []
+      request.verdict.offsets = knownJobs[requests.count] ?? []
       defer { requests.append(request) }
       guard let named = written.log.flatMap({ logs[$0] }), named.isIndexed else { continue }
       let offsets: Range<UInt64> = named.offsets
@@ -92,7 +98,7 @@ package struct VerdictSearch: Sendable {
     if requests.contains(where: { !$0.ids.isEmpty }),
       requests.contains(where: { $0.ids.count < $0.count })
     {
-      companions = CompanionSearch(batch.atomicRequests, in: logs)
+      companions = CompanionSearch(batch.atomicRequests, without: Set(knownJobs.keys), in: logs)
     }
     let isFlawed: Bool = requests.contains { $0.verdict.finding == .repeatedID }
     // A conflict ends the search, and the leader would ask for the counts again.
@@ -149,7 +155,8 @@ package struct VerdictSearch: Sendable {
       &offsets, anchor: (log, anchor), indexes, reader, reach: reach)
     for number in requests.indices { requests[number].verdict.offsets = offsets[number] }
     companions = outcome == .unfinished ? search : nil
-    if outcome == .missing { conflict(withIDAt: anchor, of: first) }
+    if outcome == .different || outcome == .doubtful { conflict(withIDAt: anchor, of: first) }
+    mayBeRepeat = outcome == .doubtful
     return outcome == .unfinished ? .unfinished : .finished
   }
 
@@ -189,6 +196,16 @@ package struct VerdictSearch: Sendable {
     return tasks.isEmpty ? .finished : .unfinished
   }
 
+  /// The requests of the write that have only jobs with ids.
+  package func jobs(of batch: AppendBatch) -> [(request: Int, queue: String, ids: [[UInt8]])] {
+    batch.atomicRequests.enumerated().compactMap { number, written in
+      guard let queue = written.log, logs[queue]?.isQueue == true else { return nil }
+      var (rest, ids): (BatchRecords, [[UInt8]]) = (written.records, [])
+      while let record = rest.next() { ids += RecordContent(record).ids.prefix(1) }
+      return ids.count == written.records.count ? (number, queue, ids) : nil
+    }
+  }
+
   /// Gives the requests their verdicts, when the search has finished.
   package func attach(to batch: AppendBatch) {
     for (written, request) in zip(batch.atomicRequests, requests) {
@@ -213,8 +230,7 @@ package struct VerdictSearch: Sendable {
       RecordTerm.forEach(in: record.headers) { kind, bytes in
         guard kind == .id else { return }
         let (id, place): ([UInt8], Int) = ([UInt8](bytes), records.count - rest.count - 1)
-        let own: Identified = Identified(
-          place: place, key: [UInt8](record.key), value: [UInt8](record.value))
+        let own = Identified(place: place, content: RecordContent(record))
         if request.ids.updateValue(own, forKey: id) != nil { request.verdict.finding = .repeatedID }
         ids.append(RecordTerm(.id, id))
       }
@@ -223,15 +239,13 @@ package struct VerdictSearch: Sendable {
   }
 
   private static func note(_ match: TermSearch.Match, in request: inout Request) {
-    match.record.withUnsafeBytes { record in
-      let stored: RecordContent = RecordContent(encoded: record)
-      for id in stored.ids {
-        guard let own = request.ids[id] else { continue }
-        let isSame: Bool =
-          own.key == stored.key && (own.value == stored.value || Mutant.duplicateIgnoresValues.isOn)
-        if own.found == nil || isSame && own.found?.isSame == false {
-          request.ids[id]?.found = (match.offset, isSame)
-        }
+    let stored = RecordContent(encoded: match.record)
+    for id in stored.ids {
+      guard let own = request.ids[id] else { continue }
+      let likeness: RecordContent.Likeness = own.content.likeness(
+        to: stored, ignoresValue: Mutant.duplicateIgnoresValues.isOn)
+      if own.found.map({ $0.likeness < likeness }) ?? true {
+        request.ids[id]?.found = (match.offset, likeness)
       }
     }
   }
@@ -250,11 +264,14 @@ package struct VerdictSearch: Sendable {
   /// Sets the findings, when all ids are searched. Returns whether any of them exists.
   private mutating func judgeIDs() -> Bool {
     let all: [[Identified]] = requests.map { $0.ids.values.sorted { $0.place < $1.place } }
-    let found: [(request: Int, offset: UInt64, isSame: Bool)] = all.enumerated().flatMap {
-      number, ids in ids.compactMap(\.found).map { (number, $0.offset, $0.isSame) }
-    }
-    guard let first = found.first(where: { !$0.isSame }) ?? found.first else { return false }
-    guard first.isSame, found.count == all.reduce(0, { $0 + $1.count }) else {
+    let found: [(request: Int, offset: UInt64, likeness: RecordContent.Likeness)] = all.enumerated()
+      .flatMap {
+        number, ids in ids.compactMap(\.found).map { (number, $0.offset, $0.likeness) }
+      }
+    guard let first = found.min(by: { $0.likeness < $1.likeness }) else { return false }
+    let hasAll: Bool = found.count == all.reduce(0) { $0 + $1.count }
+    guard first.likeness == .same, hasAll else {
+      mayBeRepeat = hasAll && first.likeness == .otherHeaders
       conflict(withIDAt: first.offset, of: first.request)
       return true
     }

@@ -22,7 +22,7 @@ package struct CompactionPreview: Sendable {
     let index: KeyIndex = budget.newIndex(forPass: false)
     let progress: KeyIndex.Progress = try index.update(
       from: reader, of: log.parts, in: (start..<UInt64.max).clamped(to: log.offsets),
-      maxRecords: .max, reach: reader.reach)
+      maxRecords: .max)
     (records, isPartial) = (index.superseded, progress == .full)
   }
 }

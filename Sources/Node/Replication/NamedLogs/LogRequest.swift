@@ -109,6 +109,7 @@ extension LogSettings {
     if change.expires != 0 { expires = change.expires == .max ? 0 : change.expires }
     if change.idleMs != 0 { idleMs = max(0, change.idleMs) }
     if change.partitions != 0 { partitions = change.partitions }
+    if change.wasSet { wasSet = true }
     if let new = change.queue { queue?.apply(new) }
     for (name, value) in change.labels.pairs { labels[name] = value.isEmpty ? nil : value }
     func fit(settings: Bool, count: Int, bytes: Int) -> Bool {

@@ -1,13 +1,13 @@
 import CommitLog
-import Maintenance
+import Indexing
 import Mutants
 import Replication
 import LogState
 import Raft
 import SimulatedDisk
 
-/// Reads single compacted logs in one server process, and compares the results with the model. Its caches, cursors and
-/// maps outlast the files that they were made from.
+/// Reads single compacted logs in one server process, and compares the results with the model. Its caches and cursors
+/// outlast the files that they were made from.
 final class KeyedReader {
   let order: OrderReader<SimulatedDisk>
   /// May be older than the server's.
@@ -16,7 +16,6 @@ final class KeyedReader {
   private(set) var known: ClosedRange<UInt64>
   /// The entry of the state by which the server cleans. A full follower has the leader's.
   private var cleanedAsOf: UInt64 = 0
-  private let budget: KeyIndexBudget = KeyIndexBudget(CompactionSettings())
   private var cursors: [UInt64: LogCursor] = [:]
 
   init(
@@ -174,13 +173,7 @@ final class KeyedReader {
   }
 
   /// Looks up all keys, as `get` does.
-  func lookUp(in log: NamedLog, _ model: KeyedLog, _ random: inout SeededRandom) throws {
-    let index: LookupIndex = budget.take(of: log.id)
-    defer { if !random.oneIn(8) { budget.keep(index, of: log.id) } }
-    let (most, reach): (Int, Reach) = (1 + random.below(300), random.oneIn(4) ? .memory : .bucket)
-    let (state, ticket): (IndexedLog, UInt64) = (
-      IndexedLog(log, of: table), index.begin(in: [log.id], changed: [0])
-    )
+  func lookUp(in log: NamedLog, _ model: KeyedLog, _ lookups: SimulatedLookups) throws {
     /// Nil for a tombstone, unless that is open.
     func visible(_ record: KeyedLog.Written?, isOpen: Bool) -> String? {
       guard let record = record?.record, record.offset >= log.offsets.lowerBound,
@@ -188,13 +181,11 @@ final class KeyedReader {
       else { return nil }
       return "\(isOpen ? "open" : "committed") at \(record.offset)"
     }
-    for (key, last) in model.lastOfEachKey(asOf: known.lowerBound) {
-      guard
-        let matches = try index.find(
-          key, in: [state], ticket: ticket, reader, maxRecords: most, reach: reach)
-      else { return }
-      let found: String? = matches.all.first.flatMap {
-        visible(model.written[Int($0.offset)], isOpen: $0.isOpen)
+    for (key, last) in model.lastOfEachKey(asOf: known.lowerBound) where !key.isEmpty {
+      let (match, outcome) = try lookups.latest(key, in: log)
+      let isOpen: Bool = if case .open = outcome { true } else { false }
+      let found: String? = match.flatMap {
+        visible(model.written[Int($0.found.offset)], isOpen: isOpen)
       }
       let right: String? = visible(last, isOpen: last?.endedBy ?? 0 > known.lowerBound)
       guard found == right else {

@@ -53,7 +53,7 @@ final class SimulatedIndexes {
     process.indexes.noteChanges(of: nil)
     process.worker.retry()
     for _ in 0..<random.below(8) {
-      _ = process.worker.step(reader) { (table, history, entry) }
+      _ = process.worker.step(reader) { AppliedState(table, history: history, entry: entry) }
     }
     return process
   }
@@ -63,7 +63,7 @@ final class SimulatedIndexes {
   func step(_ replica: Replica<SimulatedDisk>, incarnation: Int, _ model: KeyedModel) throws -> Bool
   {
     let reader: LogReader<SimulatedDisk> = LogReader(replica.engine, reach: .bucket)
-    let table: LogTable = Self.indexing(replica.applied.logs)
+    let table: LogTable = replica.applied.logs
     let process: Process = try advance(replica, incarnation: incarnation, table, reader)
     let (history, entry): (UInt64, UInt64) = (
       replica.applied.histories.current, replica.applied.position.index
@@ -78,10 +78,23 @@ final class SimulatedIndexes {
       TermSet(keys.map { RecordTerm(.key, $0) }), in: first..<log.offsets.upperBound,
       isBackward: random.oneIn(2))
     search.maxRecords = 1 + random.below(20)
+    search.demandsIndex = true
     let applied: AppliedLog = AppliedLog(log, history: history, entry: entry)
     guard let found = try run(search, in: applied, process, reader) else { return false }
     try check(found, keys, in: first..<log.offsets.upperBound, of: model[log], asOf: entry)
     return true
+  }
+
+  /// Lets the worker take some steps, and returns the means to look up keys. Nil while the server has not caught up with what
+  /// its index files know: `get` waits for that.
+  func lookups(on replica: Replica<SimulatedDisk>, incarnation: Int) throws -> SimulatedLookups? {
+    let reader = LogReader(replica.engine, reach: .bucket)
+    let state = AppliedState(
+      replica.applied.logs, history: replica.applied.histories.current,
+      entry: replica.applied.position.index)
+    let process: Process = try advance(replica, incarnation: incarnation, state.logs, reader)
+    guard state.entry >= lastKnown else { return nil }
+    return SimulatedLookups(state: state, indexes: process.indexes, reader: reader)
   }
 
   /// The matches in the order of their offsets; nil if the disk has lost records to a newer state, which other checks judge.
@@ -137,18 +150,6 @@ final class SimulatedIndexes {
       }
       return []
     }
-  }
-
-  /// The logs with the setting `index`.
-  private static func indexing(_ logs: LogTable) -> LogTable {
-    var table: LogTable = logs
-    for log in KeyedClients.logs.compactMap({ logs[$0] }) {
-      var change: LogChange = LogChange(of: log.id)
-      change.settings = log.settings
-      change.settings?.index = 1
-      table.apply(change, in: 0, at: 0)
-    }
-    return table
   }
 
   private func running(_ replica: Replica<SimulatedDisk>, _ incarnation: Int) throws -> Process {

@@ -108,9 +108,10 @@ extension Simulation {
   /// In every third second, readers keep their state.
   private mutating func readSomeKeys(_ node: Int) {
     guard let reader = keyedReader(node, keepsState: now / Plan.second % 3 == 2),
-      case let logs = reader.logs, !logs.isEmpty
+      case let logs = reader.logs, !logs.isEmpty, let replica = nodes[node].replica
     else { return }
-    checkKeys(node) { clients in
+    let indexes: SimulatedIndexes = indexes(of: node)
+    checkKeys(node) { [incarnation = nodes[node].incarnation] clients in
       let (log, model): (NamedLog, KeyedModel) = (
         logs[clients.random.below(logs.count)], clients.model
       )
@@ -123,17 +124,26 @@ extension Simulation {
       case 0: try clients.consumer.begin(on: reader, model, &clients.random)
       case 1..<6: try clients.consumer.checkOffsets(on: reader, model)
       case 6..<12: try reader.search(log, model[log], &clients.random)
-      case 12..<18: try reader.lookUp(in: log, model[log], &clients.random)
+      case 12..<18:
+        guard let lookups = try indexes.lookups(on: replica, incarnation: incarnation) else {
+          break
+        }
+        try reader.lookUp(in: log, model[log], lookups)
       default: break
       }
     }
   }
 
-  private mutating func readHistory(_ node: Int) {
-    guard draws.has(.keyHistories), let replica = nodes[node].replica else { return }
+  mutating func indexes(of node: Int) -> SimulatedIndexes {
     let indexes: SimulatedIndexes =
       nodes[node].indexes ?? SimulatedIndexes(seed: options.seed &* 16 &+ UInt64(node))
     nodes[node].indexes = indexes
+    return indexes
+  }
+
+  private mutating func readHistory(_ node: Int) {
+    guard draws.has(.keyHistories), let replica = nodes[node].replica else { return }
+    let indexes: SimulatedIndexes = indexes(of: node)
     var isCompared: Bool = false
     checkKeys(node) { [incarnation = nodes[node].incarnation] in
       isCompared = try indexes.step(replica, incarnation: incarnation, $0.model)

@@ -95,6 +95,8 @@ extension GuardModel {
     case .keyConflict: return verdict.finding == .key && why.numbers == verdict.witnesses
     case .tagConflict: return verdict.finding == .tag && why.numbers == verdict.witnesses
     case .idConflict: return verdict.finding == .id && why.numbers == verdict.witnesses
+    // Only the receiving server makes this one.
+    case .idExists: return false
     case .repeatedID: return write.repeatsID
     case .restored: return origins.contains { $0.history ?? history != history }
     case .recreated: return origins.contains { $0.log != 0 && $0.log != verdict.log }

@@ -37,9 +37,7 @@ extension Simulation {
     _ earlier: GuardedWrite.Attempt?, to node: Int, _ clients: GuardClients
   ) {
     guard let replica = nodes[node].replica else { return }
-    let indexes: SimulatedIndexes =
-      nodes[node].indexes ?? SimulatedIndexes(seed: options.seed &* 16 &+ UInt64(node))
-    nodes[node].indexes = indexes
+    let indexes: SimulatedIndexes = indexes(of: node)
     let batch: AppendBatch?
     do {
       // A search may wait for the bucket, and the replica may not.

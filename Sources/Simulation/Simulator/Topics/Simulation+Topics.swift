@@ -40,13 +40,11 @@ extension Simulation {
       nodes[node].pausedUntil <= now, let replica = nodes[node].replica,
       replica.applied.position.index <= topics?.checker.index ?? 0, var clients = topics.take()
     else { return }
-    if case let incarnation = nodes[node].incarnation,
-      clients.lookups[node]?.incarnation != incarnation
+    if let lookups = try? indexes(of: node).lookups(
+      on: replica, incarnation: nodes[node].incarnation)
     {
-      clients.lookups[node] = TopicLookups(incarnation: incarnation)
+      clients.checker.check(lookups)
     }
-    clients.lookups[node]?.run(
-      in: replica.applied.logs, LogReader(replica.engine, reach: .bucket), &clients.checker)
     if let breach = clients.checker.breach { oracle.fail(breach) }
     topics = clients
   }

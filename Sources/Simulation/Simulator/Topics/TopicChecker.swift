@@ -1,6 +1,6 @@
 import ClusterProtocol
 import CommitLog
-import Maintenance
+import Indexing
 import Replication
 import LogState
 import Raft
@@ -159,12 +159,28 @@ struct TopicChecker {
     }
   }
 
+  /// Looks up all keys of the topics that have several partitions. Other checks judge the reads that fail.
+  mutating func check(_ lookups: SimulatedLookups) {
+    let table: LogTable = lookups.state.logs
+    for first in TopicClients.topics.compactMap({ table[$0] }) where first.partitions > 1 {
+      let logs: [NamedLog] = table.partitions(of: first)
+      guard
+        logs.allSatisfy({ $0.offsets.isEmpty || $0.start.index >= lookups.reader.firstKeptEntry })
+      else { continue }
+      for key in PartitionProducer.keys {
+        guard let (match, outcome) = try? lookups.latest(key, in: first) else { break }
+        let isSure: Bool = if case .unknown = outcome { false } else { true }
+        check(match, isSure: isSure, of: key, in: logs)
+      }
+    }
+  }
+
   /// A look-up returns the key's latest record. It may find none if that is deleted, and may not know if a later record of
   /// another partition is.
   /// - Parameter logs: a server's state of all partitions.
   /// - Parameter isSure: whether the look-up has ruled out a loss after `found`.
-  mutating func check(
-    _ found: KeyMatches.Match?, isSure: Bool, of key: [UInt8], in logs: [NamedLog]
+  private mutating func check(
+    _ found: LatestSearch.Match?, isSure: Bool, of key: [UInt8], in logs: [NamedLog]
   ) {
     var latest: (number: Int, partition: Int, offset: UInt64)?
     var (lastDeleted, own): (Int, Int) = (-1, -1)
@@ -172,7 +188,7 @@ struct TopicChecker {
       let records = (partitions[log.id]?.records ?? []).prefix(Int(log.offsets.upperBound))
       for (offset, record) in zip(UInt64(0)..., records) {
         if offset < log.offsets.lowerBound { lastDeleted = max(lastDeleted, record.number) }
-        if found?.partition == place, found?.offset == offset { own = record.number }
+        if found?.partition == place, found?.found.offset == offset { own = record.number }
         if PartitionProducer.key(record.stamp, in: log.name) == key,
           record.number > latest?.number ?? -1
         {

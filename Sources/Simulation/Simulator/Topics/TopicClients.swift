@@ -23,8 +23,6 @@ struct TopicClients {
 
   var checker: TopicChecker = TopicChecker()
   var random: SeededRandom
-  /// By node.
-  var lookups: [Int: TopicLookups] = [:]
   private var producers: [PartitionProducer] = topics.flatMap { topic in
     (0..<maxPartitions).map { PartitionProducer(LogTable.name(ofPartition: $0, of: topic)) }
   }

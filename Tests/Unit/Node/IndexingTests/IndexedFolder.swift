@@ -65,6 +65,27 @@ final class IndexedFolder {
 
   var files: [String] { disk.paths.filter { $0.hasPrefix("/index/") } }
 
+  var state: AppliedState { AppliedState(logs, history: history, entry: entry) }
+
+  /// The offset that one step finds, if any.
+  func step(_ search: inout LatestSearch, reach: Reach) throws -> UInt64? {
+    guard case .found(let match) = try search.step({ state }, indexes, reader, reach: reach) else {
+      return nil
+    }
+    return match.found.offset
+  }
+
+  func latest(_ key: RecordTerm, of id: UInt64 = 1) throws -> UInt64? {
+    var search = LatestSearch(key: key.bytes, in: id, isTopic: false)
+    while true {
+      switch try search.step({ state }, indexes, reader, reach: .disk) {
+      case .unfinished: continue
+      case .found(let match): return match.found.offset
+      default: return nil
+      }
+    }
+  }
+
   func log(_ id: UInt64) throws -> AppliedLog {
     AppliedLog(try #require(logs[id: id]), history: history, entry: entry)
   }
@@ -107,7 +128,7 @@ final class IndexedFolder {
     worker.retry()
     var outcome: IndexWorker<SimulatedDisk>.Outcome = .worked
     for _ in 0..<steps where outcome == .worked {
-      outcome = worker.step(reader) { (logs, history, entry) }
+      outcome = worker.step(reader) { state }
     }
     return outcome
   }

@@ -28,6 +28,59 @@ import Testing
     return folder.recordDisk.readCounter.statistics.reads - before
   }
 
+  @Test(arguments: [false, true])
+  func
+    `an index on demand grows only when it is searched, and outlasts a restart in a compacted log`(
+      compacts: Bool
+    ) throws
+  {
+    let folder = try IndexedFolder(seed: 1)
+    folder.change(1) {
+      $0.settings = LogSettings()
+      $0.settings?.compact = compacts ? 1 : 0
+    }
+    try folder.append((0..<300).map { [key($0 % 200)] })
+    folder.work()
+    #expect(folder.files.isEmpty)
+    #expect(
+      try [folder.latest(key(7)), folder.latest(key(150)), folder.latest(key(200))] == [
+        207, 150, nil,
+      ])
+    try folder.append([[key(7)]])
+    folder.work()
+    #expect(!folder.files.isEmpty && folder.indexes.all[1]?.end == 300)
+    #expect(try folder.latest(key(7)) == 300)
+    try folder.restart()
+    folder.work()
+    #expect(folder.files.isEmpty != compacts)
+    #expect(try folder.latest(key(7)) == 300)
+  }
+
+  @Test func `a look-up finds a key that is written again while retention deletes its record`()
+    throws
+  {
+    let folder = try IndexedFolder(seed: 1)
+    try folder.append([[key(0)], [key(1)]])
+    var search = LatestSearch(key: key(0).bytes, in: 1, isTopic: false)
+    let first = try folder.step(&search, reach: .memory)
+    try folder.append([[key(0)]])
+    folder.change(1) { $0.start = NamedLogStart(roughly: 2) }
+    folder.work()
+    let later = try [folder.step(&search, reach: .disk), folder.step(&search, reach: .disk)]
+    #expect(first == nil && later == [nil, 2])
+  }
+
+  @Test func `writers slow down with the backlog, but a single record is not held`() {
+    let delays = [0, 100_000, 200_000, 300_000, UInt64.max].map {
+      WritePace.delay(of: 1_000, backlog: $0, isAwaited: false)
+    }
+    #expect(delays == [0, 0, 8_000_000, 32_000_000, 100_000_000])
+    var pace = WritePace()
+    #expect(pace.time(after: WritePace.delay(of: 1, backlog: 0, isAwaited: true), at: 0) == nil)
+    let times = [8_000_000, 8_000_000, 5_000_000_000].map { pace.time(after: $0, at: 1_000_000) }
+    #expect(times == [9_000_000, 17_000_000, 1_001_000_000])
+  }
+
   @Test(arguments: UInt64(5)...10)
   func `a search finds what a full scan finds, whatever happens to the index`(seed: UInt64) throws {
     let folder: IndexedFolder = try IndexedFolder(seed: seed, logs: 3, allRows: 400)

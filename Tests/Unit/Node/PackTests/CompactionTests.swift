@@ -54,7 +54,7 @@ import Testing
     #expect(hash.high.byteSwapped == 0x2921_CDEC_1E7E_0109)
   }
 
-  @Test func `an index finds all keys within its budget, and displaces an idle one`() throws {
+  @Test func `an index maps all keys within its budget, and returns its memory`() throws {
     for first in 0..<4 {
       write((0..<6_000).map { "k\(first * 6_000 + $0)" }.joined(separator: " "))
     }
@@ -62,27 +62,19 @@ import Testing
     var settings = CompactionSettings()
     settings.keyIndexBytes = 1_400_000
     let budget = KeyIndexBudget(settings)
-    let state = IndexedLog(log, of: group[1].applied.logs)
-    func update(_ index: LookupIndex) throws -> KeyIndex.Progress {
-      _ = index.begin(in: [log.id], changed: [0])
-      return try index.update(
-        0, to: state, { _ in state }, from: LogReader(group[1].engine, reach: .disk),
-        maxRecords: .max,
-        reach: .disk)
+    func update(_ index: KeyIndex) throws -> KeyIndex.Progress {
+      try index.update(
+        from: LogReader(group[1].engine, reach: .disk), of: log.parts, in: log.offsets,
+        maxRecords: .max)
     }
-    let second = budget.take(of: 2)
+    let second = budget.newIndex(forPass: false)
     do {
-      let first = budget.take(of: 1)
+      let first = budget.newIndex(forPass: false)
       #expect(try [update(first), update(second)] == [.current, .full])
-      budget.keep(first, of: 1)
+      withExtendedLifetime(first) {}
     }
     #expect(try update(second) == .current)
-    func offsets(of key: String) -> [UInt64]? {
-      second.matches(of: Array(key.utf8), { _ in state })?.all.map(\.offset)
-    }
-    #expect(log.offsets.allSatisfy { offsets(of: "k\($0)") == [$0] })
-    #expect(offsets(of: "") == [])
-    #expect(budget.take(of: 1).logs.isEmpty)
+    #expect(second.superseded == 0)
   }
 
   @Test

@@ -139,7 +139,7 @@ private struct EvictedLog {
       let errors: [CommitLogError?] = [
         #expect(throws: CommitLogError.self) {
           try engine.endOfExpired(
-            Retention(age: 1), now: 2, keeping: nil, isShared: true, reach: reach)
+            Retention(age: 1), now: 2, keeping: nil, reach: reach)
         },
         #expect(throws: CommitLogError.self) {
           try LogReader(engine, reach: reach).offsets(

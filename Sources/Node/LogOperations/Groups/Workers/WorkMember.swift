@@ -89,6 +89,7 @@ extension OperationError {
   var isFenced: Bool { reason == .fenced }
   /// Whether a log or a right is missing.
   var endsWorker: Bool {
-    !isFenced && [.notFound, .permissionDenied, .failedPrecondition].contains(report.kind)
+    !isFenced
+      && [.notFound, .permissionDenied, .failedPrecondition, .outOfRange].contains(report.kind)
   }
 }

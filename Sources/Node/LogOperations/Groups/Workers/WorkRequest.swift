@@ -30,6 +30,8 @@ package struct WorkRequest: Sendable {
   package var logs: [String] = []
   package var records: Int = 100
   package var waitMs: UInt32 = 20_000
+  /// Whether the group passes records that were deleted unread. Otherwise the request fails at them.
+  package var skipsLost: Bool = false
   /// Nil keeps the lease that the worker has.
   package var leaseMs: UInt32?
   /// Nil in the first request.

@@ -13,6 +13,7 @@ struct WorkSearch {
   private let loop: ServiceLoop
   private let address: String
   private let maxRecords: Int
+  private let skipsLost: Bool
   private let idle: IdleSlots
   /// The slots that the next request has to prove idle.
   private var unproven: [GroupSlot] = []
@@ -28,6 +29,7 @@ struct WorkSearch {
   ) {
     (self.member, self.assignment, self.loop, self.address) = (member, assignment, loop, address)
     self.idle = idle
+    skipsLost = request.skipsLost
     (maxRecords, deadline) = (request.records, .now() + .milliseconds(Int64(request.waitMs)))
   }
 
@@ -53,6 +55,12 @@ struct WorkSearch {
       defer { isIdle = isAtEnd || assignment.slots == before }
       // An assignment that has come during the read may have taken some of the slots.
       guard isCurrent(slots.map { ($0.slot, $0.epoch) }) else { continue }
+      if let loss = page.losses.first, !skipsLost {
+        throw OperationError(
+          reason: .offsetTruncated,
+          "\(WorkNotes.loss(loss)): to go on without them, send \"onLost\": \"skip\", or run `group reset`",
+          metadata: [("group", member.group), ("log", loss.log)])
+      }
       let batch = WorkBatch(page, of: slots, emptyReceipt)
       if batch.receipt.isAttempt,
         !slots.contains(where: { $0.slot == batch.receipt.slots.first?.number && idle.contains($0) }
