@@ -84,7 +84,7 @@ let io: [Target] = [
 let client: [Target] = [
   layer(
     "Client", "DistlogClient",
-    uses: "Protobuf", "Diagnostics", "GRPCWire", "AccessControl", "JSON", "Jobs",
+    uses: "Protobuf", "TextFormats", "Diagnostics", "GRPCWire", "AccessControl", "JSON", "Jobs",
     "LogAPI", "TextFile", "TLS", "RPC",
     products: nio + [tracing]),
   layer(
@@ -194,8 +194,8 @@ let node: [Target] = [
     products: nio),
   layer(
     "Node", "Joining",
-    uses: "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "KafkaRecords", "RPC", "Maintenance",
-    "Replication", "Coordinators", "ReplicaAccess", "ReplicaRunner", "Settings",
+    uses: "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "KafkaRecords", "RPC", "LogState",
+    "Maintenance", "Replication", "Coordinators", "ReplicaAccess", "ReplicaRunner", "Settings",
     products: nio + logging),
   layer(
     "Node", "Agent",

@@ -62,10 +62,11 @@ package final class ConsumeRun {
     var failure: (any Error)?
     if !options.log.isEmpty { log = options.log }
     isBackward = options.isBackward
-    if options.hasFilter, !options.readsSeveral, !isBackward { summary.unchangedSince = 0 }
+    var options: ConsumeOptions = options
+    options.prefersGuard = options.hasFilter && !options.readsSeveral
     do {
-      let check = Task { await warnBeyondEnd(options) }
-      let watch = Task { if options.stop == .never { await watchForLeader() } }
+      let check = Task { [options] in await warnBeyondEnd(options) }
+      let watch = Task { [options] in if options.stop == .never { await watchForLeader() } }
       let pipe = Task { if keeper != nil { try await watchReader() } }
       defer {
         pipe.cancel()
@@ -154,7 +155,6 @@ package final class ConsumeRun {
     session.onReconnect = { [notes] error, _ in
       Task { @MainActor in notes.warn("\(error.message); continuing over a new connection") }
     }
-    defer { if session.options.readsSeveral { summary.unchangedSince = nil } }
     while !isFull, !interrupt.isRaised {
       let batch: RecordBatch?
       do {
@@ -221,11 +221,10 @@ package final class ConsumeRun {
       if batch.log.isEmpty { counted.lastOffset = record.offset }
       return !limits.isReached(by: counted)
     }
-    if isBackward {
-      counted.unchangedSince = batch.guard?.offset
-    } else if counted.unchangedSince != nil {
-      let isWhole: Bool = counted.records - summary.records == batch.count
-      counted.unchangedSince = isWhole ? batch.nextOffset : counted.lastOffset.map { $0 + 1 } ?? 0
+    if let seen = batch.guard {
+      let isWhole: Bool = isBackward || counted.records - summary.records == batch.count
+      let end: UInt64 = isWhole ? seen.offset : counted.lastOffset.map { $0 + 1 } ?? 0
+      counted.unchangedSince = seen.text(upTo: end)
     }
     return counted
   }

@@ -34,6 +34,22 @@ enum KeySplit {
     return text
   }
 
+  /// In CSV, quotes are no part of a key, and may enclose the separator.
+  static func refuseQuotedField(
+    in text: UnsafeRawBufferPointer, _ framing: Framing, at separator: [UInt8]
+  )
+    throws(ProgramFailure)
+  {
+    guard text.first == UInt8(ascii: "\""), framing == .lines, separator.count == 1,
+      ",;\t".utf8.contains(separator[0])
+    else { return }
+    throw ProgramFailure(
+      .localIO, code: .badInput, "the key begins with a quote, but --key-sep does not read CSV",
+      hint:
+        "export without quotes, or convert to --frame json; if quotes belong to the keys, pipe through `tr '\\n' '\\0'` into --frame nul"
+    )
+  }
+
   private static func position(
     of separator: [UInt8], in record: UnsafeRawBufferPointer
   ) -> Int? {

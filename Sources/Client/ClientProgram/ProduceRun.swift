@@ -76,7 +76,10 @@ package final class ProduceRun {
         try await send(files: files, to: stream)
       } else {
         for value in values where !settings.keySeparator.isEmpty {
-          _ = try Array(value.utf8).withUnsafeBytes { try split($0, at: "\"\(value)\"") }
+          _ = try Array(value.utf8).withUnsafeBytes {
+            try KeySplit.refuseQuotedField(in: $0, settings.framing, at: settings.keySeparator)
+            return try split($0, at: "\"\(value)\"")
+          }
         }
         for value in values where !interrupt.isRaised { try await send(value: value, to: stream) }
       }
@@ -167,9 +170,17 @@ package final class ProduceRun {
     while true {
       let record: UnsafeRawBufferPointer?
       do { record = try splitter.next() } catch { throw unreadable(error, input.name) }
+      if let record, splitter.count == 1, [.lines, .json].contains(settings.framing),
+        record.starts(with: [0xFF, 0xFE]) || record.starts(with: [0xFE, 0xFF]), record.contains(0)
+      {
+        throw ProgramFailure(
+          .localIO, code: .badInput, "\(place(1, of: input.name)): the text is in UTF-16",
+          hint: "convert it with `iconv -f UTF-16 -t UTF-8`; to store its bytes, use --frame whole")
+      }
       guard let record, !settings.keySeparator.isEmpty else { return record }
       do {
         let text = try KeySplit.text(of: record, settings.framing, isFirst: splitter.count == 1)
+        try KeySplit.refuseQuotedField(in: text, settings.framing, at: settings.keySeparator)
         // The separator may be a blank, too.
         let isBlank: Bool = text.allSatisfy {
           ($0 == 0x20 || $0 == 0x09) && $0 != settings.keySeparator.first
@@ -448,7 +459,7 @@ extension ProduceRun {
       if failed.error.isOutcomeUnknown {
         failure.hint = "check the end of the log before you send the records again"
       } else if failed.error.reason == .offsetOutOfRange {
-        failure.hint = "`consume --key-filter KEY` reports the offset for --unchanged-since"
+        failure.hint = "`consume --key-filter KEY` reports the guard for --unchanged-since"
       }
     }
     // Remove "nothing was written" from the server's text: `outcome` says which records are in the log.

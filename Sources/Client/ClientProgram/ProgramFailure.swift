@@ -139,8 +139,7 @@ extension ExitCode {
     case "UNAVAILABLE" where reason == .clusterMismatch: .configuration
     case "ABORTED" where reason == .conflict: .conflict
     case "UNAVAILABLE", "DEADLINE_EXCEEDED", "ABORTED": .temporary
-    case "RESOURCE_EXHAUSTED":
-      [.messageTooLarge, .tooManyKeys].contains(ErrorReason(reason)) ? .failure : .temporary
+    case "RESOURCE_EXHAUSTED": reason == .messageTooLarge ? .failure : .temporary
     case "INTERNAL": .internalError
     case "UNIMPLEMENTED": .protocolError
     default: .failure

@@ -18,8 +18,8 @@ package struct Summary: Sendable {
   package var deadLetters: UInt64 = 0
   /// How many of the records `produce` has not written, because their ids exist.
   package var duplicates: UInt64 = 0
-  /// The offset up to which a filtered `consume` has looked, for `produce --unchanged-since`.
-  package var unchangedSince: UInt64?
+  /// The guard of what a filtered `consume` has printed, for `produce --unchanged-since`.
+  package var unchangedSince: String?
 
   package init() {}
 

@@ -44,12 +44,18 @@ extension ConsumeOptions {
     request.onTruncated = lost == .skip ? .earliest : .fail
     request.keyFilter = key
     (request.keys, request.tags) = (keys, tags)
-    (request.backward, request.limit, request.withGuard) = (isBackward, limit ?? 0, wantsGuard)
+    (request.backward, request.limit, request.withGuard) = (isBackward, limit ?? 0, asksForGuard)
     let (seconds, attoseconds) = heartbeat.components
     request.heartbeatMs = UInt32(clamping: seconds * 1000 + attoseconds / 1_000_000_000_000_000)
     setStart(of: &request)
     setStop(of: &request)
     return request
+  }
+
+  var asksForGuard: Bool {
+    wantsGuard
+      || prefersGuard && stop != .never && !readsSeveral && !ownsCursor && !takesLocalEnd
+        && !isBackward
   }
 
   /// A request that returns the offset of the start position, but no records, because its stop offset is 0.

@@ -73,6 +73,8 @@ public struct ConsumeOptions: Sendable, Equatable {
   public var limit: UInt64?
   /// Whether batches have `RecordBatch.guard`. Needs a key or a tag, and implies `isLinearizable`.
   public var wantsGuard: Bool = false
+  /// Asks for a guard in a read of one log that stops, for as long as there is a leader.
+  package var prefersGuard: Bool = false
   /// Maximum number of records per batch.
   public var maxRecords: UInt32 = 10_000
   /// Maximum size of a batch in bytes; a single larger record is still returned.

@@ -144,6 +144,7 @@ package final class ConsumeSession {
     from error: DistlogError, in outage: inout Outage, isolation actor: isolated (any Actor)?
   ) async throws(DistlogError) {
     if error.reason == .noLeader || error.reason == .streamStalled { outage.lacksLeader = true }
+    if outage.lacksLeader, !options.asksLeaderForEnd { options.prefersGuard = false }
     guard outage.lacksLeader, options.asksLeaderForEnd, !options.isLinearizable, !options.ownsCursor
     else { return try await prepareRetry(after: error, in: &outage, isolation: actor) }
     if options.lost == .skip, error.reason == .noLeader {
@@ -185,6 +186,7 @@ package final class ConsumeSession {
       }
     }
     stream = nil
+    guard !error.isTransactionOpen || !options.asksForGuard else { throw error }
     if error.reason == .partitionNeeded { return try options.widen(after: error) }
     // Retention has overtaken the read. The next request skips and counts what is lost.
     let skips = error.reason == .offsetTruncated && options.lost == .skip
@@ -271,7 +273,10 @@ package final class ConsumeSession {
       request.keys.append(exchange(&request.keyFilter, with: []))
     }
     try await seeds.admit(request.serialized(), to: LogMethod.consumeStream.path, before: limit)
-    let stream = ConsumeStream(request, on: channel, maxSilence: maxSilence, warnings: warnings)
+    let stream = ConsumeStream(
+      request, on: channel, maxSilence: maxSilence,
+      maxTransactionWait: options.asksForGuard ? timeout : nil,
+      warnings: warnings)
     self.stream = stream
     return stream
   }

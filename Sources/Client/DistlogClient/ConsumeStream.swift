@@ -46,9 +46,14 @@ final class ConsumeStream: @unchecked Sendable {
   private var orderPosition: [UInt8]?
   private var transactionWait: TransactionWait
 
-  init(_ request: ConsumeRequest, on channel: RPCChannel, maxSilence: Duration, warnings: Warnings)
-  {
-    transactionWait = TransactionWait(warnings, follows: request.stop == .never)
+  /// - Parameter maxTransactionWait: how long a read that stops may wait for one transaction; nil for no limit.
+  init(
+    _ request: ConsumeRequest, on channel: RPCChannel, maxSilence: Duration,
+    maxTransactionWait: Duration?, warnings: Warnings
+  ) {
+    // Only a heartbeat gives the occasion to fail.
+    let limit: Duration? = maxTransactionWait.map { $0 - .milliseconds(2 * request.heartbeatMs) }
+    transactionWait = TransactionWait(warnings, follows: request.stop == .never, limit: limit)
     self.channel = channel
     self.maxSilence = maxSilence
     orderPosition = request.logs.isEmpty && !request.wholeTopic ? nil : []
@@ -174,6 +179,7 @@ extension ConsumeStream: ClientCallHandler {
       checkedBytes = call.receivedBytes
       let batch = try RecordBatch(copying: message)
       transactionWait.note(batch.openTransaction)
+      if let failure = transactionWait.failure { return giveUp(failure) }
       var isForReader = batch.count > 0 || batch.lostRecords > 0 || batch.isStalled
       if let before = orderPosition {
         if batch.position != before || batch.gap != nil { isForReader = true }

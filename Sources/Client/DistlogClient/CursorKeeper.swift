@@ -189,7 +189,7 @@ private var hostName: String {
 extension DistlogError {
   /// Whether a commit to a cursor may succeed later.
   fileprivate var mayRepeatCommit: Bool {
-    isTransient || isTokenExpired || code == "ABORTED"
+    isOutage || code == "ABORTED"
       || [.diskFull, .tooManyFiles].contains(ErrorReason(reason))
   }
 }

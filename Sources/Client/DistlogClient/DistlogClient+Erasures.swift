@@ -181,7 +181,7 @@ extension DistlogClient {
       do {
         page = try await erasurePage(request)
       } catch {
-        guard error.isTransient || error.isTokenExpired, error.reason != .clusterMismatch else {
+        guard error.isOutage else {
           throw error
         }
       }

@@ -53,7 +53,8 @@ extension DistlogClient {
   ///   - name: 1 to 249 characters of A-Z a-z 0-9 . _ -
   ///   - options: the log's settings.
   ///   - contentType: what the records' values are, for their readers. It cannot be changed later.
-  ///   - ifNotExists: whether an existing log counts as success, if it has the given settings.
+  ///   - ifNotExists: whether an existing log counts as success, if it has the given settings. Once it was updated, only its
+  ///     index, compaction and content type must be the same.
   @discardableResult
   public func createLog(
     _ name: String, _ options: LogOptions = LogOptions(), contentType: String = "",
@@ -65,9 +66,12 @@ extension DistlogClient {
     request.config?.contentType = contentType
     request.ifNotExists = ifNotExists
     try options.refuseZeros()
-    let log: LogDescription = LogDescription(
-      try await callLeader(.createLog, request.serialized(), isRepeatable: ifNotExists))
-    let kept: [String] = ifNotExists ? options.differences(from: log, contentType: contentType) : []
+    let info: LogInfo = try await callLeader(
+      .createLog, request.serialized(), isRepeatable: ifNotExists)
+    let log = LogDescription(info)
+    let kept: [String] =
+      ifNotExists
+      ? options.differences(from: log, contentType: contentType, wasSet: info.wasSet) : []
     guard kept.isEmpty else {
       throw DistlogError(
         .server, reason: .logExists,
@@ -85,7 +89,16 @@ extension DistlogClient {
     try options.refuseZeros()
     let request = UpdateLogRequest(
       name: name.isEmpty ? LogName.default : name, config: options.config)
-    return LogDescription(try await changeLog(name, .updateLog, request))
+    let info: LogInfo = try await changeLog(name, .updateLog, request)
+    if options.isIndexed == true, let config = info.config,
+      config.retentionBytes > 0 && options.retentionBytes == nil
+        || config.retentionMs > 0 && options.retentionMilliseconds == nil
+    {
+      warnings.say(
+        "the log \"\(name)\" keeps the retention that was in force as its own, so histories expire; "
+          + "for an event store, run `log set \(name) --retention-age none --retention-bytes none`")
+    }
+    return LogDescription(info)
   }
 
   /// Closes a log for good: it takes no more records, and reads that follow it end at its last one.

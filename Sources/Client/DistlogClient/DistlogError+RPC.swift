@@ -42,6 +42,10 @@ extension DistlogError {
       || reason == .rateLimited || awaitsPassword
   }
 
+  /// Whether a worker repeats a call that has failed so for the client's whole timeout. If only another cluster answers, its own
+  /// was restored or recovered, and will not come back.
+  var isOutage: Bool { isTransient && reason != .clusterMismatch || isTokenExpired }
+
   /// Whether the password was refused, and the search for a server may yet find a new one in its file.
   var awaitsPassword: Bool { reason == .passwordInvalid && !isFinal }
 

@@ -15,17 +15,19 @@ extension LogOptions {
   }
 
   /// The settings that `log` has otherwise. An expiry is mostly computed from the present, so any counts as equal.
-  func differences(from log: LogDescription, contentType: String) -> [String] {
+  /// - Parameter wasSet: whether the log was updated. Then only its kind counts.
+  func differences(from log: LogDescription, contentType: String, wasSet: Bool = false) -> [String]
+  {
     func differs<Value: Equatable>(_ wanted: Value?, _ actual: Value) -> Bool {
-      wanted != nil && wanted != actual
+      !wasSet && wanted != nil && wanted != actual
     }
-    let plain: [LogSetting] = LogSetting.all.filter {
+    let plain: [LogSetting] = (wasSet ? LogSetting.ofKind : LogSetting.all).filter {
       let wanted: Int64 = self[$0] ?? 0
       return wanted != 0 && max(wanted, 0) != max(log[$0], 0)
     }
     let others: KeyValuePairs<String, Bool> = [
       "expiry": differs(expires.map { $0 < .max }, log.expires > 0),
-      "labels": labels.contains { log.labels[$0.key, default: ""] != $0.value },
+      "labels": !wasSet && labels.contains { log.labels[$0.key, default: ""] != $0.value },
       "partitions": differs(partitions, max(1, log.partitions)),
       "content type": !contentType.isEmpty && contentType != log.contentType,
     ]

@@ -15,7 +15,8 @@ _sanitize_other: Callable[[str, str], str] = kombu_url.sanitize_url
 
 
 def masked(urls: str, mask: str = "**") -> str:
-    return re.sub(r"(?<=://)([^:@;]*):[^;]*@", rf"\1:{mask}@", urls)
+    """A password may have any character, also a semicolon unless another URL follows that."""
+    return re.sub(r"(?<=://)([^:@;]*):(?:(?!;\w+://).)*@", rf"\1:{mask}@", urls)
 
 
 def _sanitize_url(url: str, mask: str = "**") -> str:

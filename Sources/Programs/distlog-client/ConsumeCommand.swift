@@ -22,7 +22,7 @@ struct ConsumeCommand: Verb {
       program that has read it may still fail, or if several workers share the log, use --group with --exec. To copy binary records unchanged, use --frame length with both `consume` and \
       `produce`.
 
-      With --key-filter or --tag-filter, the summary on standard error ends with the offset for `produce --unchanged-since`; \
+      With --key-filter or --tag-filter, the summary on standard error ends with the guard for `produce --unchanged-since`; \
       -o json calls it `unchangedSince`. An indexed log finds such records without a scan.
       """)
 

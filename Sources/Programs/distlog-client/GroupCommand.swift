@@ -88,7 +88,7 @@ struct GroupCreateCommand: Verb {
     if by == .key, group.options.ordersByLog {
       throw DistlogError.groupExists(name, withOther: "ordered by log")
     }
-    if settings.hasAutomaticAttempts, group.options.maxAttempts != nil {
+    if settings.hasAutomaticAttempts, group.options.maxAttempts != nil, !group.wasSet {
       throw DistlogError.groupExists(name, withOther: "max attempts")
     }
     try context.show(json: group.json, table: group.table)

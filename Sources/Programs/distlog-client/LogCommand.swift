@@ -82,7 +82,11 @@ struct LogShowCommand: Verb {
     if description.partitions > 1, LogName.isValid(try target.name(context)) {
       others = (try? await context.client().logs(prefix: description.name + "@")) ?? []
     }
-    try context.show(json: description.json, table: description.text(with: others))
+    var json: JSONObject = description.json
+    if !others.isEmpty {
+      json.set("topicRecords", others.reduce(description.records) { $0 + $1.records })
+    }
+    try context.show(json: json, table: description.text(with: others))
   }
 }
 

@@ -66,11 +66,11 @@ struct LogCloseCommand: Verb {
     }
     guard goesOn else { return }
     let description = try await context.client().closeLog(log)
-    try context.show(
-      json: description.json,
-      table:
-        "log \"\(log)\" is closed, and holds \(RecordsText.format(description.offsets, gaps: description.removedRecords))\n"
-    )
+    let content: String =
+      description.partitions > 1
+      ? "with its \(description.partitions) partitions"
+      : "and holds \(RecordsText.format(description.offsets, gaps: description.removedRecords))"
+    try context.show(json: description.json, table: "log \"\(log)\" is closed, \(content)\n")
   }
 }
 

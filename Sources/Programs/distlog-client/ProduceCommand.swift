@@ -3,10 +3,19 @@ import ClientProgram
 import DistlogClient
 import LogAPI
 
+import struct DistlogClient.Guard
+
 extension Partitioner: ArgumentValue {
   static let forms: String = "murmur2 or crc32"
 
   static func parse(_ text: String) -> Partitioner? { Partitioner(rawValue: text) }
+}
+
+extension Guard: ArgumentValue {
+  static let forms: String =
+    "what `consume --key-filter` prints after \"unchanged since\", or an offset"
+
+  static func parse(_ text: String) -> Guard? { Guard(text: text) }
 }
 
 struct ProduceCommand: Verb {
@@ -14,7 +23,7 @@ struct ProduceCommand: Verb {
     commandName: "produce",
     abstract: "Write records: values, files, or standard input.",
     discussion: """
-        distlog-client produce hello world
+        distlog-client produce --log greetings hello world
         seq 1 1000 | distlog-client produce
         distlog-client produce --file orders.txt --key-sep :
         distlog-client produce --log payments --partitioner murmur2 --key-sep : alice:12 bob:7
@@ -31,7 +40,7 @@ struct ProduceCommand: Verb {
       "id", "tags", "delay" (seconds, or as in "10m") or "at".
 
       --unchanged-since needs an indexed log. It writes the whole input or nothing, and exits with 13 after a conflict. \
-      `consume --key-filter` reports the offset to give.
+      `consume --key-filter` reports the guard to give.
 
       Records are written in order; after a failure, no later record is written. -o json prints the result on standard \
       output, with `offset` and `lastOffset`.
@@ -101,9 +110,9 @@ struct ProduceCommand: Verb {
 
   @Option(
     help: ArgumentHelp(
-      "Write only if the records' keys have no record at or after this offset; 0 means that they are new.",
-      valueName: "offset"))
-  var unchangedSince: UInt64?
+      "Write only if the history that has printed this guard is unchanged. An offset concerns the records' keys; 0 means that they are new.",
+      valueName: "guard"), transform: Guard.read)
+  var unchangedSince: Guard?
 
   @Option(
     help: ArgumentHelp(
@@ -234,10 +243,19 @@ struct ProduceCommand: Verb {
     }
   }
 
-  /// Throws if the first value is the name of a log, as which other commands take their argument.
+  /// Throws if the first value may be meant as the name of a log, as which other commands take their argument. Before further
+  /// values, any name is. A single value is one only if that log exists, as in `seq 3 | produce orders`.
   @MainActor
-  private func refuseLogAsValue(_ client: DistlogClient, target: String) async throws {
+  private func refuseLogAsValue(_ client: DistlogClient, target: String, isNamed: Bool) async throws
+  {
     guard log == nil, let first = values.first, LogName.isLog(first) else { return }
+    guard values.count == 1 || isNamed else {
+      throw ProgramFailure.usage(
+        "several values need --log, because \"\(first)\" may be meant as the name of a log; nothing was written",
+        hint:
+          "write `produce --log \(first) VALUE...`; if all arguments are records, add --log \(target)"
+      )
+    }
     let end = ContinuousClock.now + client.configuration.timeout
     while true {
       do throws(DistlogError) {
@@ -274,13 +292,15 @@ struct ProduceCommand: Verb {
     settings.isTombstone = tombstone
     settings.keySeparator = keySep?.bytes ?? []
     settings.headers = header.map(\.header) + tag.map { .init(tag: $0) }
-    if let unchangedSince {
+    if var seen = unchangedSince {
       guard !LogName.isDefault(settings.log) else {
         throw ProgramFailure.usage(
           "--unchanged-since needs an indexed log, and the log \"default\" cannot have an index",
           hint: "name a log with --log; `distlog-client log create NAME --index on` creates one")
       }
-      settings.guards = [.init(keys: guardKey, tags: guardTag, unchangedSince: unchangedSince)]
+      seen.keys += guardKey.map { Array($0.utf8) }
+      seen.tags += guardTag.map { Array($0.utf8) }
+      settings.guards = [seen]
     }
     settings.timestamp = timestamp?.resolved(now: WallClock.now) ?? 0
     settings.job = try job()
@@ -293,7 +313,8 @@ struct ProduceCommand: Verb {
     settings.printsResult = context.isJSON && ackOutput == .none
     settings.rate = rate
     let client: DistlogClient = try context.client()
-    try await refuseLogAsValue(client, target: LogName.meant(by: settings.log))
+    try await refuseLogAsValue(
+      client, target: LogName.meant(by: settings.log), isNamed: !settings.log.isEmpty)
     let run = try ProduceRun(
       settings, client: client, output: context.output, notes: context.notes, interrupt: .shared)
     try await run.run(values: values, files: file)

@@ -14,9 +14,12 @@ enum UsageReport {
     {
       message = "Unknown option '\(flag)'. " + message
     }
+    var hint: String = "`\(path.text) --help` lists the flags"
+    if message.hasPrefix("Missing") {
+      hint += ". If a value begins with -, write it as in --key=-5, or an argument after --"
+    }
     let failure = ProgramFailure(
-      ClientProgram.ExitCode(rawValue: code.rawValue) ?? .usage, code: .usage, message,
-      hint: "`\(path.text) --help` lists the flags")
+      ClientProgram.ExitCode(rawValue: code.rawValue) ?? .usage, code: .usage, message, hint: hint)
     exit(with: failure, environment)
   }
 

@@ -18,7 +18,12 @@ def run(cluster, line, **options):
 
 
 def history(cluster, line):
-    """The offsets that a read prints, and the offset for the next guard."""
+    """The offsets that a read prints, and the offset of its guard."""
+    found, guard = guarded(cluster, line)
+    return found, guard and int(guard.partition("~")[0])
+
+
+def guarded(cluster, line):
     with running(cluster, *line.split(), "--format", "%o", "-o", "json") as command:
         output, errors = command.communicate(timeout=HANG)
     equal(command.returncode, 0, errors)
@@ -126,6 +131,36 @@ def flags_that_cannot_work_are_refused(cluster):
     cluster.client("produce", "--tag", "", "x", code=64, says="must not be empty")
     run(cluster, "consume parts --key alice", code=78, says="--key-filter")
     run(cluster, "consume parts --backward", code=12, says="parts@0")
+
+
+@check
+def the_printed_guard_notices_an_erasure_and_a_new_log(cluster):
+    write = "produce --log whole --key a --unchanged-since"
+    run(cluster, "log create whole --index on")
+    run(cluster, f"{write} {guarded(cluster, 'consume whole --key-filter a')[1]} opened")
+    run(cluster, f"{write} {guarded(cluster, 'consume whole --key-filter a --backward')[1]} deposited")
+    for read, other in ("--key-filter a --key-filter b", "--key b"), ("--tag-filter vip", "--key c --tag vip"):
+        _, guard = guarded(cluster, f"consume whole {read}")
+        run(cluster, f"produce --log whole {other} x")
+        run(cluster, f"{write} {guard} transfer", code=13)
+    _, guard = guarded(cluster, "consume whole --key-filter a")
+    run(cluster, "erase whole --key a --yes")
+    run(cluster, f"{write} {guard} withdrawn", code=12, says="erased")
+    run(cluster, "log delete whole --yes")
+    run(cluster, "log create whole --index on")
+    run(cluster, "produce --log whole --key b 0 1")
+    run(cluster, f"{write} {guard} withdrawn", code=12, says="created again")
+    run(cluster, f"{write} {guard.rpartition('.')[0]} withdrawn", code=64, says="unchanged since")
+    run(cluster, "consume whole --key-filter a --from 20", code=11)
+
+
+@check
+def an_id_with_other_tags_or_headers_is_no_duplicate(cluster):
+    run(cluster, "log create shipping --index on")
+    write = "produce --log shipping --key order --id 7"
+    run(cluster, f"{write} --tag Cancelled -H at=1 x")
+    run(cluster, f"{write} --tag Shipped -H at=1 x", code=13)
+    run(cluster, f"{write} --tag Cancelled -H at=2 x", code=1, says="if this is a repeat, it is done")
 
 
 if __name__ == "__main__":

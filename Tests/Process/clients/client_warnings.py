@@ -32,10 +32,16 @@ def keys_are_read_from_files_as_editors_save_them(cluster):
     def produce(separator, text, *words, **expected):
         cluster.client("produce", "--log", "keyed", "--key-sep", separator, *words, text=text, **expected)
     cluster.client("log", "create", "keyed")
-    for text, error in [("a:1\r\n".encode("utf-16"), "carriage return"), (b"a:1\rb:2\r", "carriage return"),
+    for text, error in [("a:1\r\n".encode("utf-16"), "UTF-16"), (b"a:1\rb:2\r", "carriage return"),
                         (b"a:1\n\nb;2\n", 'line 3 of standard input lacks the key separator ":"')]:
         produce(":", text, code=74, says=error)
     produce(":", b"", "--batch", "1", "a:1", "b;2", code=74, says="lacks the key separator")
+    for separator in ",", ";", r"\t":
+        produce(separator, b'"Lane, Ada","1"\r\n', code=74, says="does not read CSV")
+    cluster.client("produce", "--key-sep", ",", '"ada","1"', code=74, says="does not read CSV")
+    for encoding in "utf-16", "utf-16-be":
+        cluster.client("produce", text="\ufeffada\r\nbob".encode(encoding), code=74, says="iconv -f UTF-16")
+    cluster.client("get", "default", "-5", code=64, says="--key=-5")
     produce(r"\q", b"", code=64, says="escapes")
     produce(r"\n", b"", code=64, says="--frame nul")
     inputs = [(":", "a:1\r\n\r\n \n".encode("utf-8-sig") * 2), (r"\t", b"a\t1"), (r"%\x1f", b"a%\x1f1"), ("\\", b"a\\1")]
@@ -61,7 +67,8 @@ def nothing_goes_to_the_default_log_that_is_meant_for_another(cluster):
     cluster.client("produce", "--frame", "json", text=b'{"encoding":"text","value":"","partition":1}', code=64, says="NAME@N")
     cluster.client("produce", "--log", "orders", "--frame", "json", text=line + b"\n" + printed)
     cluster.client("produce", "--log", "default", "orders")
-    cluster.client("produce", "hello", "orders")
+    cluster.client("produce", "ordrs", "x", code=64, says="several values need --log")
+    cluster.client("produce", "--log", "default", "hello", "orders")
     equal(records(cluster, "orders"), [(b"", b"x"), (b"", b"y")])
     equal(records(cluster, "default"), [*before, (b"", b"orders"), (b"", b"hello"), (b"", b"orders")])
 
@@ -86,7 +93,7 @@ def arguments_that_would_have_no_effect_are_refused(cluster):
     cluster.client("log", "create", "last", "--if-not-exists", "--partitions", "3", code=1, says="other settings: partitions\n")
     cluster.client("produce", "--log", "last", "--log=last", "--max-in-flight", "65", "-H", "a=1", "-H", "b=2", "x")
     cluster.client("cert", "show", cluster.root.certificate)
-    with running(cluster, "produce", "--rate", "0.0001", "--ack-output", "json", "now", "in hours") as command:
+    with running(cluster, "produce", "--rate", "0.0001", "--ack-output", "json", "right now", "in hours") as command:
         first = json.loads(command.stdout.readline())
         equal(first["lastOffset"], first["offset"], "--rate applies to values, too")
 

@@ -106,7 +106,7 @@ def reading_from_latest_next_or_end_returns_only_new_records(cli):
 @check
 def numbers_in_json_results_are_not_text(cli):
     first = cli.json("log", "show")["endOffset"]
-    told = cli.json("produce", "a", "b", "c")
+    told = cli.json("produce", "--log", "default", "a", "b", "c")
     equal((told["offset"], told["lastOffset"], told["records"]), (first, first + 2, 3))
     equal(cli.json("produce", text=b"")["records"], 0, "nothing was written")
     equal(cli.json("produce", "d", DISTLOG_OUTPUT="json")["offset"], first + 3)

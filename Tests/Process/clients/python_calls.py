@@ -89,10 +89,11 @@ def a_record_is_not_taken_for_the_name_of_its_log(server, client):
         raises(ValueError, lambda second=second: client.produce("orders", second), 'produce(record, log="orders")')
     client.produce("orders")
     client.produce("orders", "1", log="default")
-    client.produce("no-such-log", "2")
+    raises(ValueError, lambda: client.produce("ordrs", "2"), "several values need `log`")
+    client.produce("no name", "2")
     with connect(server, log="default") as named:
         named.produce("orders", "3")
-    equal(values(client, "default", end), ["orders", "orders", "1", "no-such-log", "2", "orders", "3"])
+    equal(values(client, "default", end), ["orders", "orders", "1", "no name", "2", "orders", "3"])
     equal(values(client, "orders"), [])
 
 

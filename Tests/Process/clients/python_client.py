@@ -24,7 +24,7 @@ check = checks.Checks()
 @check
 def records_are_written_and_read_in_order(cluster):
     with client(cluster) as log:
-        equal(log.produce("a", distlog.Record(b"b", key=b"k", headers=[("h", b"1")])), 0, "first offset")
+        equal(log.produce(b"a", distlog.Record(b"b", key=b"k", headers=[("h", b"1")])), 0, "first offset")
         with log.producer() as producer:
             offsets = [producer.send(str(number)) for number in range(5000)]
             producer.flush()

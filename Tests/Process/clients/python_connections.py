@@ -125,6 +125,16 @@ def an_old_connection_is_replaced_because_its_end_may_have_been_lost(server):
         equal(pythonprograms.finish(process), ["2 3"], "the next offsets")
 
 
+@check
+def a_busy_connection_that_a_balancer_forgets_is_replaced_within_the_timeout(server):
+    balancer = Proxies([(server.host, server.port)])
+    with connect(server, address=balancer.addresses[0], log="balanced", timeout=10) as client:
+        client.create_log("balanced")
+        client.produce("first")
+        equal(balancer.silence(), 1, "the number of connections")
+        equal(client.produce("second"), 1, "the next offset")
+
+
 def use_each_kind_of_call(server, address, name):
     """Unary calls, errors with details, and streams in one and in both directions; with messages above any initial window."""
     large = [bytes([number]) * 300_000 for number in range(4)]

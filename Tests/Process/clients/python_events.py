@@ -171,11 +171,74 @@ def an_erasure_removes_a_history_and_makes_its_guard_stale(_: kafkas.Cluster, cl
 def wrong_arguments_are_named(_: kafkas.Cluster, client: Client) -> None:
     for options, says in ({}, "a key or a tag"), ({"key": ""}, "empty"), ({"key": "a", "limit": 0}, "1 or more"):
         raises(ValueError, lambda options=options: client.history("any", **options), says)
+    for options in {"keys": []}, {"tags": ()}, {"key": ""}, {"keys": iter([]), "tags": []}:
+        for read in client.consume, client.batches:
+            raises(ValueError, lambda read=read, options=options: list(read(stop="end", **options)), "the filter is empty")
+    raises(TypeError, lambda: list(client.consume(key=0, stop="end")))
     raises(TypeError, lambda: client.history("any", keys="alice"), "is a list")
     raises(TypeError, lambda: Record(b"v", tags="vip"), "is a list")
     raises(ValueError, lambda: Record(b"v", id=""), "1 to 256 bytes")
     for guard in 0, distlog.History():
         raises(TypeError, lambda guard=guard: client.produce("v", guard=guard), "history.guard")
+
+
+@check
+def a_repeat_has_the_same_tags_and_headers_but_may_have_another_trace(_: kafkas.Cluster, client: Client) -> None:
+    client.create_log("typed", index=True)
+
+    def write(tags=("a", "b"), **headers):
+        return client.produce(Record(b"", b"order", id="7", tags=list(tags), headers=headers), log="typed")
+    write(type="Cancelled", at="1")
+    trace = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
+    true(write(("b", "a"), at="1", type="Cancelled", traceparent=trace).is_duplicate, "a repeat is no duplicate")
+    raises(Conflict, lambda: write(("a",), type="Cancelled", at="1"))
+    for headers in {"type": "Shipped", "at": "1"}, {"type": "Cancelled"}:
+        error = raises(DistlogError, lambda headers=headers: write(**headers))
+        equal((error.reason, isinstance(error, Conflict), error.is_outcome_unknown), ("ID_EXISTS", False, False))
+    equal(client.produce("next", log="typed"), 1)
+    for number, (first, second) in enumerate([([("baggage-count", b"1")], [("baggage-count", b"3")]),
+                                              ([("step", b"a"), ("step", b"b")], [("step", b"b"), ("step", b"a")])]):
+        client.produce(Record(b"", b"k", first), log="typed", id=f"pair{number}")
+        raises(DistlogError, lambda n=number, h=second: client.produce(Record(b"", b"k", h), log="typed", id=f"pair{n}"),
+               "ID_EXISTS")
+    client.produce(Record(b"", b"k"), log="typed", id="empty")
+    raises(Conflict, lambda: client.produce(Record.tombstone("k"), log="typed", id="empty"))
+
+
+@check
+def an_event_and_its_jobs_are_a_duplicate_while_the_queue_remembers_them(_: kafkas.Cluster, client: Client) -> None:
+    client.create_log("signups", index=True)
+    for queue, window in ("remembers", 3600), ("forgets", 0):
+        client.create_queue(queue, id_window=window)
+
+        def write(value="mail", queue=queue):
+            return client.produce_all(Append("signups", [Record(b"", b"ada", id=queue)]),
+                                      Append(queue, [Record(value, id="first"), Record("sms", id="second")]))
+        first = write()
+        raises(Conflict, lambda write=write: write("other"))
+        for _ in "first", "second":
+            with client.queue(queue) as worker:
+                next(iter(worker)).done()
+            if window:
+                equal([(each.offsets, each.is_duplicate) for each in write()], [(each.offsets, True) for each in first])
+            else:
+                equal(raises(DistlogError, write).reason, "ID_EXISTS")
+
+
+@check
+def a_history_fails_beyond_the_logs_end_and_in_time_beside_a_transaction(cluster: kafkas.Cluster, client: Client) -> None:
+    client.create_log("short", index=True)
+    client.produce(Record(b"v", b"ada"), log="short")
+    equal(client.history("short", key="ada", start=1).guard.offset, 1)
+    for backward in False, True:
+        raises(DistlogError, lambda b=backward: client.history("short", key="ada", start=20, backward=b), "OFFSET_OUT_OF_RANGE")
+    transaction = Producer(cluster.raw(), "short", "short")
+    transaction.write(rawkafka.Record(b"v", b"bob"))
+    with pythonlibrary.client(cluster, timeout=3) as hurried:
+        for backward in False, True:
+            raises(DistlogError, lambda b=backward: hurried.history("short", key="ada", backward=b), "TRANSACTION_OPEN")
+    cluster.client("consume", "short", "--key-filter", "ada", "--timeout", "3s", code=75, says='transaction "short" is open')
+    equal(transaction.abort(), None)
 
 
 if __name__ == "__main__":

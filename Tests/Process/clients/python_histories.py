@@ -47,12 +47,12 @@ def a_deleted_log_is_not_read_at_a_follower_that_is_cut_off(workspace):
 def a_reader_of_an_empty_log_is_told_what_it_has_missed(workspace):
     cluster, node = single(workspace)
     with library(cluster) as client:
-        read = distlog.reading.Read(client._client._cluster, "earliest", None, b"", "fail", "")
+        read = distlog.reading.Read(client._client._cluster, "earliest", None, None, "fail", "")
         responses = client._iterate(distlog.consumer.Consumer(client._client, read).responses())
         true(next(responses).heartbeat, "the read has begun")
         node.kill()
         node.start()
-        client.produce(*"0123456789")
+        client.produce(*"0123456789", log="default")
         Client(node).truncate("default", 7)
         raises(distlog.DistlogError, lambda: next(each for each in responses if each.records), "OFFSET_TRUNCATED")
 

@@ -25,7 +25,7 @@ def a_dropped_consumer_is_collected_in_any_thread(server):
     done = run(server, "collected", """
         gc.disable()
         with distlog.Client() as client, client.producer() as producer:
-            client.produce("a", "b", "c")
+            client.produce("a", "b", "c", log="collected")
             for name in "library", "locked":
                 cycle = [client.consume(cursor=name, commit_every=3600), client.batches()]
                 cycle.append(cycle)

@@ -150,7 +150,7 @@ def a_child_leaves_its_parents_job_slot_and_cursor_alone(server):
         with distlog.Client() as client:
             client.create_queue("held-jobs")
             client.produce("parent", log="held-jobs")
-            client.produce("first", "second")
+            client.produce("first", "second", log="held")
             reader = client.consume(cursor="held", commit_every=3600)
             next(reader), next(reader)
 

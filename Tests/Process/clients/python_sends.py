@@ -6,7 +6,6 @@
 import asyncio
 import concurrent.futures
 import contextlib
-import contextvars
 import functools
 import sys
 import threading
@@ -61,14 +60,22 @@ def a_cursor_stops_at_the_record_whose_copy_has_failed(_, client):
 
 
 @check
-def a_pools_send_counts_in_the_context_of_the_loop(_, client):
-    def copy():
-        with copier(client, "pool") as producer, concurrent.futures.ThreadPoolExecutor(1) as pool:
-            for record in client.consume(log="pool", cursor="c", stop="end"):
-                pool.submit(contextvars.copy_context().run, producer.send, copy_of(record)).result()
-    prepare(client, "pool", "abc")
-    raises(DistlogError, copy, REFUSED)
-    equal(position(client, "pool"), 1)
+def a_send_through_a_thread_pool_counts_for_its_record(_, client):
+    def copy(name):
+        may_begin = threading.Event()
+        with copier(client, name) as producer, concurrent.futures.ThreadPoolExecutor(1) as pool:
+            if name == "queued":  # no copy is sent before the loop has had its last record
+                pool.submit(may_begin.wait, LONG)
+            for record in client.consume(log=name, cursor="c", stop="end"):
+                task = pool.submit(producer.send, copy_of(record))
+                if name == "awaited":
+                    task.result()
+                if record.value == b"c":  # later than the first time that a commit looks at what it waits for
+                    threading.Timer(2.5, may_begin.set).start()
+    for name in "awaited", "queued":
+        prepare(client, name, "abc")
+        raises(DistlogError, lambda name=name: copy(name), REFUSED)
+        equal(position(client, name), 1, name)
 
 
 @check

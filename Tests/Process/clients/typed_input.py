@@ -115,7 +115,8 @@ def check_names_each_setting_that_is_ignored_or_ambiguous(user):
     user.heard("DISTLOG_NODE_DATA_DIR?")
     of_kubernetes = {f"{service}{name}": "x" for service in ("", "KAFKA_", "NODE_1_", "DATA_")
                      for name in ("SERVICE_HOST", "SERVICE_PORT_RPC", "PORT", "PORT_8400_TCP_ADDR")}
-    user.settings("bucket: {url: off, localBytes: 1GiB}\nnode.id: 'null'", LOG="orders", **of_kubernetes)
+    user.settings("bucket: {url: off, localBytes: 1GiB}\nnode.id: 'null'", LOG="orders", VERSION="2.1.0", URL="https://a.test",
+                  **of_kubernetes)
     equal(user.said, "")
     user.run("version", SERVER="x", code=78)
     user.heard("DISTLOG_SERVERS?")
@@ -183,7 +184,7 @@ def a_context_is_not_chosen_while_a_variable_overrides_it(user):
 
 @check
 def an_empty_log_name_destroys_nothing(user):
-    user.run("produce", "a", "b", "c")
+    user.run("produce", "--log", "default", "a", "b", "c")
     user.run("cursor", "set", "kept", "--to", "1")
     for words in (["log", "truncate", "", "--before", "3"], ["log", "truncate", "--log", "", "--before", "3"],
                   ["log", "set", "", "--retention-age", "1ms"], ["log", "close", ""], ["log", "delete", ""],
@@ -240,7 +241,7 @@ def json_lines_may_have_a_byte_order_mark_and_values_keep_theirs(user):
     user.run("produce", "--frame", "json", stdin=line.encode("utf-8-sig") * 2, LOG="lines")
     equal(user.run("cat", "lines", "--format", "%v %t{ms}"), "a 1700000000000\n" * 2)
     user.run("produce", "--frame", "json", stdin=line.encode("utf-16"), code=74, LOG="lines")
-    user.heard("line 1")
+    user.heard("UTF-16")
     user.run("produce", stdin="b\r\n".encode("utf-8-sig"), LOG="lines")
     equal(user.run("cat", "lines", "--from", "2"), "\ufeffb\r\n")
     user.run("produce", "--frame", "json", stdin=b'{"timestamp":"2023-11-14T23:13:20+0100"}', LOG="lines")

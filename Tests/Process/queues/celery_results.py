@@ -232,6 +232,20 @@ def a_chord_whose_first_parts_have_expired_fails(server, client):
     raises(exceptions.ChordError, lambda: project.app.AsyncResult(parts._callback.id).get(0), "have expired")
 
 
+@check
+def a_worker_whose_results_would_vanish_early_ends_with_the_command(server, client):
+    password = "a-password-of-20-bytes"
+    client.create_user("brief", password, *(distlog.Rule("user:brief", action, "brief-*")
+                                            for action in ("consume", "produce", "describe", "create", "work")))
+    client.create_log("brief-_results", compact=True, retention_seconds=HOUR)
+    project = project_of(server, client, "brief", f"brief:{password}@")
+    early(project, "a").delay()
+    with project.command("worker", "--concurrency=1", "--without-mingle", "--without-gossip") as worker:
+        equal(worker.process.wait(HANG), 1, "the exit code")
+        true("log set brief-_results --retention-age 86400s" in worker.output(), "the command is missing")
+    true(not (project.folder / "runs").exists() or not project.runs(), "the task has run")
+
+
 def main():
     checks.give_up_after(400)
     with servers.Workspace() as workspace:

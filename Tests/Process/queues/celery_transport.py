@@ -349,6 +349,10 @@ def bad_names_urls_and_missing_rights_are_explained(server, client):
     send(url(server, login))()
     equal(client.describe_queue("celery-celery").ready, 1, "the number of tasks")
     equal(application(url(server, login)).connection().as_uri(), url(server, "shop:**@"), "the URL in the worker's log")
+    for password in "top;secret", "top?secret", "top?secret=1", "top;se?cret":
+        given = f"distlog://shop:{password}@{server.address}"
+        equal(application(given).connection().as_uri(), f"distlog://shop:**@{server.address}")
+        true("cret" not in str(raises(ValueError, send(given), "percent-encoded")), "the error has the password")
     raises(NotImplementedError, send(url(server, login), queue=kombu.Queue("a", kombu.Exchange("b", "headers"))), "'headers'")
     connection = kombu.Connection(url(server, login), transport=TRANSPORT, transport_options={"global_keyprefix": "shop"})
     raises(ValueError, connection.connect, "`?prefix=`")

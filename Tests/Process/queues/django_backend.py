@@ -125,6 +125,34 @@ def with_the_option_failures_are_retried_and_only_tasks_are_run(project):
     for id, (attempts, error) in expected.items():
         true(dead[id].attempts == attempts and error in dead[id].error, f"{dead[id]} lacks {attempts} attempts or {error!r}")
     equal(results(project, ids[:2]), [["SUCCESSFUL", 3, 3, ["KeyError"] * 2], ["FAILED", 3, None, ["KeyError"] * 3]], "results")
+    client.purge_queue(queue)
+    equal(results(project, ids[1:2])[0][0], "FAILED", "the result of a dead job that is purged")
+
+
+@check
+def a_success_whose_result_is_not_stored_does_not_read_as_the_failure_before_it(project):
+    project.configure("unstored", retry=True)
+    project.client.create_queue("unstored.default", retry=0.001)
+    events = project.script("""
+        import distlog, distlog.results, time
+        result, store, is_over = succeed_at.enqueue(2), distlog.results.ResultStore.set, threading.Event()
+
+        def set_beside_outage(self, key, value):
+            if b"SUCCESSFUL" in value and not is_over.is_set():
+                raise distlog.DistlogError(distlog.codes.StatusCode.UNAVAILABLE, "UNREACHABLE", "an outage")
+            store(self, key, value)
+        distlog.results.ResultStore.set = set_beside_outage
+        while not default_task_backend.client.describe_queue("unstored.default").handled:
+            call_command("distlog_work", "--until-empty")
+        refusal(result.refresh)
+        is_over.set()
+        while not (value := default_task_backend.outcomes._store.get(result.id)) or b"SUCCESSFUL" not in value:
+            time.sleep(0.05)
+        result.refresh()
+        report("result", result.status, result.return_value)
+        """)
+    check_refusals(events, "DoesNotExist")
+    equal(named("result", events), [["SUCCESSFUL", 2]])
 
 
 @check

@@ -135,6 +135,7 @@ def each_answer_has_its_outcome(cluster, client):
          b"Transfer-Encoding: chunked\r\n\r\n1\r\na\r\n0\r\n\r\n", "handled", 0, ""),
         (b"HTTP/1.0 200 OK\r\n\r\nuntil the end", "handled", 0, ""),
         ((429, {"Retry-After": "3600"}), "delayed", 0, 1),
+        ((429, {"Retry-After": "3600 \t"}), "delayed", 0, 1),
         ((503, {"retry-after": in_two_hours}), "delayed", 0, 2),
         *(((429, {"Retry-After": time.strftime(form, time.gmtime(time.time() + 7200))}), "delayed", 0, 2)
           for form in ("%A, %d-%b-%y %H:%M:%S GMT", "%a %b %e %H:%M:%S %Y")),

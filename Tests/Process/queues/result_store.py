@@ -44,7 +44,7 @@ def a_value_expires_as_its_writer_has_said(_cluster, client):
     ResultStore(client, "expiry", 1000).set("short", b"1")
     store = ResultStore(client, "expiry", HOUR)
     store.set("long", b"2")
-    equal(client.describe_log("expiry").retention_seconds, HOUR, "the retention")
+    equal((client.describe_log("expiry").retention_seconds, client.describe_log("expiry").is_indexed), (HOUR, True))
     with mock.patch("time.time", return_value=time.time() + 2000):
         equal(store.get_many(["short", "long"]), [None, b"2"], "the values")
 

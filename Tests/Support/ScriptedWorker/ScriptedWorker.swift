@@ -45,6 +45,7 @@ final class ScriptedWorker: Sendable {
         try await directed.run(client, queue: setup.group)
       } else if let logs = setup.logs {
         var options: GroupMember.Options = .init()
+        options.lost = .skip
         options.onEvent = { say(["note": $0.warning]) }
         try await ScriptedWorker().run(client.group(setup.group, logs: logs, options), setup)
       } else {

@@ -1,4 +1,5 @@
 internal import LogAPI
+internal import TextFormats
 
 /// The condition of a write: its log has no record with one of these keys or tags at or after `offset`.
 ///
@@ -28,6 +29,37 @@ public struct Guard: Sendable, Equatable {
     self.keys = keys.map { Array($0.utf8) }
     self.tags = tags.map { Array($0.utf8) }
     self.offset = offset
+  }
+
+  /// Reads a `text`, or a bare offset.
+  package init?(text: String) {
+    let parts: [Substring] = text.split(
+      separator: "~", maxSplits: 1, omittingEmptySubsequences: false)
+    guard let offset = UInt64(parts[0]) else { return nil }
+    self.init(unchangedSince: offset)
+    guard parts.count == 2 else { return }
+    let words: [Substring] = parts[1].split(separator: ".", omittingEmptySubsequences: false)
+    guard case let numbers = words.suffix(3).compactMap({ UInt64($0) }), numbers.count == 3,
+      numbers[2] > 0, words.count > 3
+    else { return nil }
+    (logID, history, erasures) = (numbers[0], numbers[1], numbers[2])
+    for word in words.dropLast(3) {
+      guard let term = Base64.decode(String(word.dropFirst())), !term.isEmpty else { return nil }
+      switch word.first {
+      case "k": keys.append(term)
+      case "t": tags.append(term)
+      default: return nil
+      }
+    }
+  }
+
+  /// The guard of a read up to this offset, for the command line. After the offset and `~` come its keys and tags in base64, each
+  /// after `k` or `t`, and then the log, the history and the erasures. Those are last, so that a text that is cut is refused.
+  package func text(upTo offset: UInt64) -> String {
+    let terms: [String] =
+      keys.map { "k" + Base64.encode($0) } + tags.map { "t" + Base64.encode($0) }
+    return "\(offset)~"
+      + (terms + [logID, history ?? 0, erasures].map { "\($0)" }).joined(separator: ".")
   }
 
   init(_ message: LogAPI.Guard) {

@@ -14,7 +14,7 @@ public struct History: Sendable, Equatable {
 
 extension DistlogClient {
   /// Returns the records that have one of these keys or tags, with every write that was acknowledged before the call.
-  /// A log without an index is scanned.
+  /// A log without an index is scanned. Throws TRANSACTION_OPEN if an open transaction holds the log back until the timeout.
   ///
   /// - Parameters:
   ///   - keys: at most 256, together with the tags.

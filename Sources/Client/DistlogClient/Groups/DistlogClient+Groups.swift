@@ -15,7 +15,7 @@ extension DistlogClient {
   }
 
   /// Creates a group without members. Throws an error with the reason GROUP_EXISTS if it exists, unless `ifNotExists` is true
-  /// and it has the given settings.
+  /// and it has the given settings, or was updated.
   @discardableResult
   public func createGroup(
     _ name: String, logs: [String], _ options: GroupOptions = .init(), ifNotExists: Bool = false
@@ -28,7 +28,9 @@ extension DistlogClient {
     if ifNotExists, options.start != .earliest { try await warnOfUnusedStart(ofGroup: name) }
     let group: GroupDescription = .init(
       try await callGroups(.createGroup, request, isRepeatable: ifNotExists))
-    if ifNotExists, case let kept = options.differences(from: group.options), !kept.isEmpty {
+    if ifNotExists, !group.wasSet, case let kept = options.differences(from: group.options),
+      !kept.isEmpty
+    {
       throw .groupExists(name, withOther: kept.joined(separator: ", "))
     }
     return group

@@ -83,6 +83,8 @@ public struct GroupDescription: Sendable, Equatable {
   public var skipped: UInt64
   /// If the source is one log: number of records that were deleted before the slowest slot passed them.
   public var lost: UInt64
+  /// Whether an update has stated settings.
+  package let wasSet: Bool
   /// When a position last changed, in nanoseconds since 1970; 0 if none has.
   public var updated: UInt64
   /// The members; empty in a list of groups.
@@ -114,6 +116,7 @@ public struct GroupDescription: Sendable, Equatable {
     (isPaused, isFailing) = (info.paused, info.failing)
     skipped = info.skipped
     lost = info.lost
+    wasSet = info.wasSet
     updated = info.updatedUnixNano
     members = info.members.map {
       Member(id: $0.memberID, name: $0.name, subject: $0.subject, slotCount: Int($0.slots))

@@ -25,18 +25,13 @@ public struct GroupMember: AsyncSequence, Sendable {
     /// Whether the member waits for new records until its log is closed, and outlasts outages. If false, it ends when the
     /// whole group has passed the records that were there when it joined.
     public var follows = true
-    /// What to do if records were deleted before the group read them. Unless this is set, the member fails with the reason
-    /// OFFSET_TRUNCATED, or skips them if it can report that to `onEvent`.
-    public var lost: ConsumeOptions.LostRecords {
-      get { chosenLost ?? (onEvent == nil ? .fail : .skip) }
-      set { chosenLost = newValue }
-    }
+    /// What to do if records were deleted before the group read them: fail with the reason OFFSET_TRUNCATED, or skip them.
+    public var lost: ConsumeOptions.LostRecords = .fail
     /// Called, in any task, with what is worth a line in the application's log. The member goes on.
     /// If it is nil, dead letters and skipped records go to `ClientConfiguration.onWarning`.
     public var onEvent: (@Sendable (Event) -> Void)?
     /// Whether the user has chosen `group.start`, even if it is the default.
     package var namesStart: Bool = false
-    private var chosenLost: ConsumeOptions.LostRecords?
 
     /// Creates the options of a member that follows its source.
     public init() {}

@@ -227,7 +227,7 @@ final class MemberDriver: Sendable {
           return send(try await attempt(), isResponse: true)
         } catch {
           failures += 1
-          guard error.isTransient || error.isTokenExpired, options.follows || failures == 1,
+          guard error.isOutage, options.follows || failures == 1,
             self.state.read({ $0.core.isEstablished })
           else { return send(.failed(call, error), isResponse: true) }
           if failures == 1, !Task.isCancelled { report(.retrying(error)) }

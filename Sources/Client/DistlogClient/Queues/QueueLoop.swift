@@ -82,7 +82,7 @@ struct QueueLoop {
         return response.jobs
       } catch {
         let isFull: Bool = error.reason == .diskFull || error.reason == .queueFull
-        guard isFull || error.isTransient || error.isTokenExpired, pool.isEstablished,
+        guard isFull || error.isOutage, pool.isEstablished,
           !Task.isCancelled
         else { throw error }
         if exchange(&reported, with: error.reason) != error.reason { pool.report(.retrying(error)) }

@@ -162,7 +162,7 @@ final class QueuePool: Sendable {
         longPoll: max(.seconds(1), min(options.lease / 3, client.configuration.timeout / 2)))
       return !response.leaseEnded
     } catch {
-      if error.isTransient || error.isTokenExpired { return true }
+      if error.isOutage { return true }
       stop(because: error)
       return false
     }

@@ -18,9 +18,16 @@ _log: logging.Logger = logging.getLogger("distlog")
 
 
 def shared_client(**arguments: Any) -> Client:
-    """The process's one `Client` with these arguments. It is closed when the process ends."""
+    """The process's one `Client` with these arguments. It is closed when the process ends.
+
+    Nothing restarts a web server or Celery's beat after a restore, so this client fails once, and then uses the new cluster.
+    """
     key: str = repr(sorted(arguments.items()))
-    return _clients.get(key) or _clients.setdefault(key, Client(**arguments))
+    if key not in _clients:
+        client: Client = Client(**arguments)
+        client._client._cluster.settings.follows_successor = True
+        _clients.setdefault(key, client)
+    return _clients[key]
 
 
 def queue_name(prefix: str, name: str) -> str:
@@ -62,7 +69,8 @@ async def restore_settings(client: aio.Client, log: str, options: LogOptions) ->
     """For the writer of a log's first record: after a deletion, `logs.autoCreate` creates the log again, without `options`."""
     try:
         info: LogInfo = await client.describe_log(log)
-        is_bare: bool = not (info.compacts or info.retention_bytes or info.retention_seconds or info.retention_records)
+        is_bare: bool = not (info.compacts or info.is_indexed or info.retention_bytes or info.retention_seconds
+                             or info.retention_records)
         if is_bare and any(options.values()):
             await client.update_log(log, **options)
     except DistlogError as error:

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from . import forks, guards, jobs, topics
 from .administration import AdministrationCalls
-from .cluster import Cluster, is_temporary, trace_metadata
+from .cluster import Cluster, trace_metadata
 from .consumer import Consumer
 from .erasures import ErasureCalls
 from .groups.calls import GroupCalls, GroupOptions, config_of, start_of
@@ -134,15 +134,19 @@ class Client(LogCalls, HistoryCalls, GroupCalls, QueueCalls, ScheduleCalls, Tran
         Without one, a topic of several partitions refuses keys with PARTITION_NEEDED.
 
         In an indexed log, `guard` is that of a `history`, or a list of guards. It raises `Conflict` if one of their keys or tags
-        has a later record. If a write with ids is stored already, key for key and value for value, nothing is written, and the result
-        `is_duplicate`, whatever the guard says. Any other use of an existing id is a `Conflict`. `id` is that of a single record.
+        has a later record. If a write with ids is stored already, nothing is written, and the result `is_duplicate`, whatever
+        the guard says. If only headers differ, it fails with ID_EXISTS. Any other use of an existing id is a `Conflict`.
+        `id` is that of a single record.
 
         In a queue, the records are jobs. They are due after `delay` seconds, or `at` a time. One with an `id` is dropped if
         another with that id is unfinished or has ended lately. Where they have no effect, these arguments fail with NOT_A_QUEUE.
         """
         cluster: Cluster = self._cluster
-        if log is None and len(records) > 1 and not self._has_named_log:
-            await self._refuse_name_of_log(records[0])
+        # `produce("orders", "x")` has the form of `Work.produce`, and of Kafka's clients.
+        if (log is None and len(records) > 1 and not self._has_named_log and isinstance(records[0], str)
+                and re.fullmatch(f"{topics.NAME}(@[0-9]+)?", records[0])):
+            raise ValueError(f'several values need `log`, because "{records[0]}" may be meant as the name of a log: write '
+                             f'`produce(record, log="{records[0]}")`, or pass `log="{cluster.log(None)}"` if it is a record')
         log = cluster.log(log)
 
         def write() -> Awaitable[Acknowledgement]:
@@ -158,20 +162,6 @@ class Client(LogCalls, HistoryCalls, GroupCalls, QueueCalls, ScheduleCalls, Tran
                 return await write()
             finally:
                 trace_metadata.reset(former)
-
-    async def _refuse_name_of_log(self, first: object) -> None:
-        """`produce("orders", "x")` has the form of `Work.produce`, and of Kafka's clients."""
-        if not (isinstance(first, str) and re.fullmatch(f"{topics.NAME}(@[0-9]+)?", first)):
-            return
-        try:
-            await self.describe_log(first)
-        except DistlogError as error:
-            if not is_temporary(error):  # there is no such log for this client
-                return
-            error.is_outcome_unknown = False  # no record was sent
-            raise
-        raise ValueError(f'the first record, "{first}", is the name of a log: write `produce(record, log="{first}")`, '
-                         f'or pass `log="{self._cluster.log(None)}"` if it is a record')
 
     async def produce_all(self, *appends: Append) -> list[Acknowledgement]:
         """Like `produce`, for up to 1,000 logs: appends to all of them or to none. Returns the first offset in each."""
@@ -210,7 +200,7 @@ class Client(LogCalls, HistoryCalls, GroupCalls, QueueCalls, ScheduleCalls, Tran
         return Producer(self, max_records, linger, log, name, max_in_flight, partitioner)
 
     def consume(self, start: Start = "earliest", *, cursor: str = "", stop: Stop = None,
-                key: bytes = b"", on_lost: OnLost = "fail", commit_every: Seconds = 1.0,
+                key: str | bytes | None = None, on_lost: OnLost = "fail", commit_every: Seconds = 1.0,
                 **options: Unpack[ReadOptions]) -> AsyncGenerator[Record, None]:
         """Reads records in order, then waits for new ones.
 
@@ -238,7 +228,7 @@ class Client(LogCalls, HistoryCalls, GroupCalls, QueueCalls, ScheduleCalls, Tran
             if consumer.keeper:
                 await consumer.keeper.close()
 
-    async def batches(self, start: Start = "earliest", *, stop: Stop = None, key: bytes = b"",
+    async def batches(self, start: Start = "earliest", *, stop: Stop = None, key: str | bytes | None = None,
                       on_lost: OnLost = "fail", **options: Unpack[ReadOptions]) -> AsyncGenerator[Batch, None]:
         """Like `consume`, but returns the records in lists, which is faster. With `logs`, one may have only a position."""
         read = Read(self._cluster, start, stop, key, on_lost, "", **options)

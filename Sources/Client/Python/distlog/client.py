@@ -86,7 +86,7 @@ class Client:
         producer = (self._reactor.run_in_background if name else self._reactor.run)(create())
         return Producer(self, producer, producer._max_waiting)
 
-    def consume(self, start: Start = "earliest", *, cursor: str = "", stop: Stop = None, key: bytes = b"",
+    def consume(self, start: Start = "earliest", *, cursor: str = "", stop: Stop = None, key: str | bytes | None = None,
                 on_lost: OnLost = "fail", commit_every: Seconds = 1.0,
                 **options: Unpack[ReadOptions]) -> Generator[Record, None, None]:
         """Reads records in order, then waits for new ones.
@@ -122,7 +122,7 @@ class Client:
         except Exception as error:
             logging.getLogger("distlog").warning("could not close a consumer that was dropped: %s", error)
 
-    def batches(self, start: Start = "earliest", *, stop: Stop = None, key: bytes = b"",
+    def batches(self, start: Start = "earliest", *, stop: Stop = None, key: str | bytes | None = None,
                 on_lost: OnLost = "fail", **options: Unpack[ReadOptions]) -> Generator[Batch, None, None]:
         """Like `consume`, but returns the records in lists, which is faster. With `logs`, one may have only a position."""
         read = Read(self._client._cluster, start, stop, key, on_lost, "", **options)

@@ -41,7 +41,7 @@ _REFUSAL_DELAY = 2  # seconds within which a server refuses a wrong password
 
 
 def is_temporary(error: DistlogError) -> bool:
-    return error.code in _TEMPORARY and error.reason != "CONFLICT" or error.reason in _TEMPORARY_REASONS and not error._is_final
+    return not error._is_final and (error.code in _TEMPORARY and error.reason != "CONFLICT" or error.reason in _TEMPORARY_REASONS)
 
 
 def leaves_doubt(error: DistlogError) -> bool:
@@ -84,6 +84,8 @@ class Cluster:
         self._id = ""
         self._refusal: DistlogError | None = None  # of the password, during the latest survey
         self._unready: DistlogError | None = None  # a NOT_READY since the latest list of the servers
+        self._answered: float = 0  # when a server of this cluster has last answered a call
+        self._mismatch: tuple[float, str] = 0, ""  # when one of another cluster has last refused a call, and its words
         self._instance = ""  # tells apart copies that were restored with the same cluster id
         self._level: int = 0  # the feature level, according to the server that was asked last
         self._supported: weakref.WeakSet[Connection] = weakref.WeakSet()  # whose servers have 2.0 or later
@@ -164,6 +166,7 @@ class Cluster:
             response = await Call(channel, connection, path, self._metadata(), request, timeout).response(timeout)
         except DistlogError as error:
             raise self.noting(error) from None
+        self._answered = time.monotonic()
         if login:
             login.refused_since = None
         if pace:
@@ -176,7 +179,22 @@ class Cluster:
             error._is_final = not (login.awaits_replacement(self.settings.timeout) and self._id)
             error.args = (f'{error}; check the user "{login.user}" and its password',)
             self._refusal = error
+        elif error.reason == "CLUSTER_MISMATCH":
+            self._mismatch = time.monotonic(), str(error).removeprefix("CLUSTER_MISMATCH: ")
         return error
+
+    def explained(self, error: DistlogError, began: float) -> DistlogError:
+        """The error of a call that has used up its time. If only another cluster has answered, no loop repeats that call."""
+        since: float = max(began, time.monotonic() - self.settings.timeout)
+        if not (is_temporary(error) and self._answered < since <= self._mismatch[0]):
+            return error
+        final: DistlogError = DistlogError(
+            StatusCode.UNAVAILABLE, "CLUSTER_MISMATCH", f"{self._mismatch[1]}, and no server of the cluster {self._id} answers: "
+            "if that was restored or recovered, restart this program")
+        final._is_final, final.is_outcome_unknown = True, error.is_outcome_unknown
+        if self.settings.follows_successor:
+            self._id, self._instance, self._leader, self._level = "", "", "", 0
+        return final
 
     async def start(self, server: str, path: str, request: Any, connect: float) -> Call:
         """Starts a call with a stream of responses."""
@@ -256,8 +274,8 @@ class Cluster:
                 if self._unready and repeats and failure.reason == "DEADLINE_EXCEEDED":
                     unready, self._unready = self._unready, None
                     unready.is_outcome_unknown = failure.is_outcome_unknown
-                    raise unready
-                raise failure
+                    raise self.explained(unready, began)
+                raise self.explained(failure, began)
             await self.runtime.sleep(0.05)
             if is_in_doubt and may_repeat and not await may_repeat():
                 raise failure
@@ -265,7 +283,8 @@ class Cluster:
     async def call_reader(self, path: str, *, wait: float, **fields: Any) -> Any:
         """Like `call`, for a read that any server can answer. Stays with one server until that fails."""
         request, attempt = method(path)[0](**fields), self.read_pace.limit
-        limit = time.monotonic() + wait + self.settings.timeout
+        began = time.monotonic()
+        limit = began + wait + self.settings.timeout
         while True:
             server = self._reader = self._reader or await self.reader(failed="")
             sent = time.monotonic()
@@ -273,7 +292,7 @@ class Cluster:
                 response = await self._attempt(server, path, request, attempt, wait + attempt, None)
             except DistlogError as error:
                 if not is_temporary(error) or time.monotonic() > limit:
-                    raise
+                    raise self.explained(error, began) from None
             else:
                 self.read_pace.took(min(time.monotonic() - sent - wait, attempt))
                 return response

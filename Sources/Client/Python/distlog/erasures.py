@@ -106,7 +106,7 @@ class ErasureCalls:
             try:
                 page = await self._page_of(id)
             except DistlogError as error:
-                if not is_temporary(error) or error.reason == "CLUSTER_MISMATCH":
+                if not is_temporary(error):
                     raise
         if page.remains:
             logging.getLogger("distlog").warning("erasure %d is finished, but %s", id, page.remains)

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Sequence
 from typing import Any
 
 from .cluster import Cluster
+from .codes import StatusCode
 from .guards import Guard, guard_of, terms_of
 from .messages import message
 from .reading import start_fields
-from .types import Record, Start, Tail, record_of
+from .types import DistlogError, Record, Start, Tail, record_of
 
 _ConsumeRequest: Any = message("log.v1.ConsumeRequest")
 _PAGE_RECORDS: int = 1000
@@ -35,6 +37,7 @@ class HistoryCalls:
         They lie between `start` and the offset `stop`. With `backward`, the newest comes first. `limit`: at most so many.
         The guard's offset is where the read has ended, or where a backward read has begun. To follow the history from there,
         pass it to `consume`, with the same `keys` and `tags`. A log without an index is scanned.
+        Fails with TRANSACTION_OPEN if an open transaction holds the log back for the whole timeout.
         """
         if limit is not None and limit < 1:
             raise ValueError("`limit` must be 1 or more")
@@ -49,8 +52,16 @@ class HistoryCalls:
             raise ValueError("a history needs a key or a tag")
         history: History = History()
         guard: Any = None
+        served: float = time.monotonic()
         while True:
             response: Any = await self._cluster.call("/log.v1.Log/Consume", request)
+            if not response.open_transaction:
+                served = time.monotonic()
+            elif time.monotonic() - served > self._cluster.settings.timeout - _WAIT_MS / 1000:
+                raise DistlogError(StatusCode.UNAVAILABLE, "TRANSACTION_OPEN",
+                                   f'the log "{name}" cannot be read to its end while the transaction '
+                                   f'"{response.open_transaction}" is open: try again',
+                                   {"log": name, "transaction": response.open_transaction})
             history += [record_of(record, name) for record in response.records]
             if guard is None:
                 guard = response.guard

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import datetime
+import logging
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -102,13 +103,22 @@ class LogCalls:
 
     async def create_log(self, name: str, *, if_not_exists: bool = False, content_type: str = "",
                          **options: Unpack[LogOptions]) -> LogInfo:
-        """Creates a log. Fails with LOG_EXISTS; with `if_not_exists`, only if that log has other settings than the given ones."""
+        """Creates a log. Fails with LOG_EXISTS; with `if_not_exists`, only if that log has other settings than the given ones.
+
+        Once the log was updated, only its index, compaction and content type must be the same.
+        """
         return await self._log_call("CreateLog", name, repeats=if_not_exists, if_not_exists=if_not_exists,
                                     config={"content_type": content_type, **_config(options)})
 
     async def update_log(self, name: str, **options: Unpack[LogOptions]) -> LogInfo:
         """Changes the given settings of a log."""
-        return await self._change_log("UpdateLog", name, config=_config(options))
+        info: LogInfo = await self._change_log("UpdateLog", name, config=_config(options))
+        kept: list[str] = [f"{each}=None" for each in ("retention_bytes", "retention_seconds")
+                           if getattr(info, each) and each not in options]
+        if options.get("index") and kept:
+            logging.getLogger("distlog").warning('the log "%s" keeps the retention that was in force as its own, so histories '
+                                                 "expire; for an event store, update it with %s", name, ", ".join(kept))
+        return info
 
     async def truncate_log(self, name: str, *, before: int) -> LogInfo:
         """Deletes the records before an offset for good. Of a topic, name a partition, such as `orders@0`."""
@@ -139,7 +149,7 @@ class LogCalls:
         """The latest record of a key; None if there is none, or if it is a tombstone.
 
         It reflects all writes that were acknowledged before the call. A topic's name means all its partitions. At the first
-        call for a log, the leader reads all of it, and goes on with that after a timeout.
+        call for a log, the leader indexes it, and goes on with that after a timeout.
         Waits if the key's last record is in an open transaction, and fails with TRANSACTION_OPEN if that outlasts the timeout.
         Fails with LATEST_UNKNOWN if another partition has lost later records than the one that it finds.
         """
@@ -176,6 +186,8 @@ class LogCalls:
         answer: Any = await self._cluster.call(f"/log.v1.Logs/{method}", name=_named(name), repeats=repeats, **fields)
         info: LogInfo = _info(answer)
         config: dict[str, Any] = fields.get("config", {})
+        if answer.was_set:
+            config = {each: config[each] for each in config if each in ("index", "compact", "content_type")}
         if fields.get("if_not_exists") and (others := [each for each in config if _differs(each, config[each], answer.config)]):
             raise DistlogError(StatusCode.ALREADY_EXISTS, "LOG_EXISTS", f'the log "{name}" exists with other settings '
                                f"({', '.join(others)}): pass the same, or change the log with `update_log`", {"log": name})

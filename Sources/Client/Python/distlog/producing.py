@@ -51,6 +51,7 @@ class Producer:
             raise ValueError(f"`max_in_flight` is {max_in_flight}, not 1 to {most}")
         if max_records < 1:
             raise ValueError("`max_records` must be 1 or more")
+        sends.Sent.has_producers = True
         self._client, self._max_records, self._linger = client, max_records, seconds_of(linger)
         self._cluster: Cluster = client._cluster
         self._to, self._awaits_name = topics.destination(self._cluster.log(log), partitioner), bool(name)

@@ -14,11 +14,12 @@ from .cluster import SILENCE, Cluster, is_temporary
 from .codes import StatusCode
 from .guards import Guard, guard_of, terms_of
 from .losses import await_losses, loss_error, report_losses
-from .messages import message
+from .messages import DecodeError, message
 from .transactions import TransactionWait
 from .types import DistlogError, Gap, OnLost, Record, Start, Stop, Tail, bytes_of, names_of, nanoseconds, record_of
 
 _ConsumeRequest = message("log.v1.ConsumeRequest")
+_OF_ONE_LOG: bytes = b"\0"  # begins the position in a single log, before the fields of a request; none of the servers does
 
 
 class ReadOptions(TypedDict, total=False):
@@ -33,7 +34,7 @@ class ReadOptions(TypedDict, total=False):
     all_partitions: bool
     """Reads `log` like a topic, with a `Batch.position`, even if it has only one partition."""
     position: bytes
-    """With `logs` or a topic: the `Batch.position` after which the read goes on."""
+    """The `Batch.position` after which the read goes on. It notices a restore, and a new log of the same name."""
     on_gap: Callable[[Gap], object] | None
     """Called when the read goes on without records of a log. Without it or `on_lost`, a read that misses records fails."""
     keys: Sequence[str | bytes]
@@ -50,7 +51,7 @@ class ReadOptions(TypedDict, total=False):
 
 
 class Batch(list[Record]):
-    """Records of one log. A later read goes on after them with `next_offset` and `log_id`, or else with `position`."""
+    """Records of one log. A later read goes on after them with their `position`."""
 
     log: str
     log_id: int
@@ -67,7 +68,7 @@ class Read:
     cluster: Cluster
     start: Start
     stop: Stop
-    key: bytes
+    key: str | bytes | None
     on_lost: OnLost
     cursor: str
     log: str | None = None
@@ -79,8 +80,8 @@ class Read:
     max_records: int = 1000
     max_bytes: int = 0
     all_partitions: bool = False
-    keys: Sequence[str | bytes] = ()
-    tags: Sequence[str | bytes] = ()
+    keys: Sequence[str | bytes] | None = None
+    tags: Sequence[str | bytes] | None = None
     with_guard: bool = False
 
     @property
@@ -95,13 +96,41 @@ class Read:
             raise ValueError('`on_lost` must be "fail", "skip" or a function')
         if self.max_records < 2:
             raise ValueError("`max_records` must be 2 or more")
+        self.position = bytes(self.position or b"")  # a database may return None, or a memoryview
+        self._saved: Any = None  # the position in a single log at which the read begins
+        if self.position.startswith(_OF_ONE_LOG):
+            self._take_saved()
         if self.on_gap and self.on_lost == "fail" and not (self.is_of_several or self.position):
             raise ValueError('`on_gap` is never called, because a read of `log` fails at deleted records: add `on_lost="skip"`')
+        if self.keys is not None or self.tags is not None:
+            self.keys, self.tags = (terms_of(name, () if terms is None else terms)
+                                    for name, terms in (("keys", self.keys), ("tags", self.tags)))
+        if self.key in ("", b"") or self.keys == self.tags == [] and self.key is None:
+            raise ValueError("the filter is empty, so it would select no record: to read all records, leave it out")
         self.name = self.cluster.log(self.log)
         self.all_partitions |= bool(self.position) and self.logs is None
         self._resumed: dict[str, Any] = {}  # where partition 0 goes on, after its topic has grown
+        if self._saved and self.all_partitions:
+            self._resume_topic(self._saved)
         self.has_loss: bool = False  # whether the cursor at `start` has lost records
         self._check_source()
+
+    def _take_saved(self) -> None:
+        if self.logs is not None or self.cursor:
+            raise ValueError("this `position` is of a single log: it cannot be combined with `logs` or `cursor`")
+        try:
+            self._saved = _ConsumeRequest.FromString(self.position[1:])
+        except DecodeError:
+            self._saved = _ConsumeRequest()
+        if not self._saved.HasField("history"):  # the last field, so a position that was cut short lacks it
+            raise ValueError("`position` is damaged: pass a `Batch.position` unchanged")
+        self.start, self.log_id, self.position = self._saved.offset, self._saved.log_id, b""
+
+    def _resume_topic(self, request: Any) -> None:
+        self.start, self.log_id = "earliest", 0
+        if not self.cursor:
+            self._resumed = {"offset": request.offset, "log_id": request.log_id,
+                             "history": request.history if request.HasField("history") else None}
 
     def _check_source(self) -> None:
         if self.is_of_several and callable(self.on_lost):
@@ -125,11 +154,8 @@ class Read:
 
         `has_begun`: the topic has grown during the read, and partition 0 goes on at the cursor, or else as `request` would.
         """
-        if has_begun and not (request and request.start):
-            self.start, self.log_id = "earliest", 0
-            if not self.cursor:
-                self._resumed = {"offset": request.offset, "log_id": request.log_id,
-                                 "history": request.history if request.HasField("history") else None}
+        if (has_begun or self._saved) and not (request and request.start):
+            self._resume_topic(request or self._saved)
         has_offset: bool = isinstance(self.start, int) or bool(self.log_id) or self.stop not in (None, "end")
         if refusal.reason != "PARTITION_NEEDED" or self.is_of_several or has_offset:
             raise refusal
@@ -155,8 +181,9 @@ class Read:
 
     async def request(self) -> Any:
         """The first request. For one log it has offsets, since "latest" would mean another record after an outage."""
-        request = _ConsumeRequest(max_records=self.max_records, max_bytes=self.max_bytes, key_filter=bytes_of(self.key),
-                                  keys=terms_of("keys", self.keys), tags=terms_of("tags", self.tags), with_guard=self.with_guard,
+        key: bytes = b"" if self.key is None else bytes_of(self.key)
+        request = _ConsumeRequest(max_records=self.max_records, max_bytes=self.max_bytes, key_filter=key,
+                                  keys=self.keys, tags=self.tags, with_guard=self.with_guard,
                                   heartbeat_ms=500, on_truncated=int(self.on_lost != "fail"), consistency=int(self.linearizable))
         if self.is_of_several:
             source: dict[str, Any] = ({"log": self.name, "whole_topic": True} if self.logs is None
@@ -182,6 +209,10 @@ class Read:
             request.MergeFrom(_ConsumeRequest(start="START_CURSOR", cursor=self.cursor, consistency=1))
         else:
             request.offset = self.start
+            if self._saved:
+                if self.name != "default" and not self.log_id:
+                    raise ValueError('this `position` is of the log "default"')
+                request.history = self._saved.history
             # The id comes from the leader: another server may still have an earlier log of this name.
             if self.name != "default" and not self.log_id:
                 request.log_id = (await locate(self.cluster, self.name, "earliest")).log_id
@@ -204,7 +235,9 @@ class Read:
         batch = Batch(record_of(record, log) for record in response.records)
         batch.log, batch.log_id = log, response.log_id
         batch.next_offset, batch.end_offset = response.next_offset, response.end_offset
-        batch.position = self.position = response.position
+        self.position = response.position
+        batch.position = response.position or _OF_ONE_LOG + _ConsumeRequest(
+            offset=response.next_offset, log_id=response.log_id, history=response.history).SerializeToString()
         if self.with_guard:
             batch.guard = guard_of(response.guard)
         return batch
@@ -231,7 +264,7 @@ async def locate(cluster: Cluster, log: str, start: Start, log_id: int = 0) -> A
 
 async def locate_in_topic(cluster: Cluster, topic: str, start: Start, cursor: str = "") -> bytes:
     """The position that a start or a cursor means now. The first response of a read has it, and no records."""
-    read: Read = Read(cluster, start, "end", b"", "fail", cursor, topic, all_partitions=True)
+    read: Read = Read(cluster, start, "end", None, "fail", cursor, topic, all_partitions=True)
     async with aclosing(follow(cluster, await read.request())) as responses:
         first: Any = await anext(responses)
     if first.records:
@@ -280,7 +313,7 @@ async def follow(cluster: Cluster, request: Any) -> AsyncGenerator[Any, None]:
                 silence = max(min(2 * silence, rest), SILENCE)  # a large record may be on its way
             # If retention has overtaken the read, the next request skips and counts what is lost.
             if rest < 0 or not (is_temporary(error) or error.reason == "OFFSET_TRUNCATED" and request.on_truncated):
-                raise
+                raise cluster.explained(error, heard) from None
         await cluster.runtime.sleep(0.05)
 
 

@@ -9,7 +9,7 @@ import time
 import zlib
 from collections import deque
 from collections.abc import Callable, Collection, Generator, Sequence
-from contextlib import aclosing, closing
+from contextlib import aclosing, closing, suppress
 from functools import partial
 from typing import Any
 
@@ -36,8 +36,12 @@ class ResultTooLarge(ValueError):
     """A value does not fit into a record, even when it is compressed."""
 
 
+class RetentionTooShort(ValueError):
+    """The log would delete values before they expire, and this client may not change that."""
+
+
 class ResultStore:
-    """Values by key in the compacted log `log`, which is created when it is needed. For any thread, and for forked children.
+    """Values by key in the indexed, compacted log `log`, which is created on demand. For any thread, and for forked children.
 
     A value is gone `expires` seconds after it was set, or never with None. Its record states that lifetime, so all readers
     agree on it. The log's retention frees the space later.
@@ -49,6 +53,12 @@ class ResultStore:
         self._expires: float | None = expires or None
         self._compact: bool = compact
         self._max_bytes: int = 0  # of a record; 0 until the log was seen
+
+    def check(self, creates: bool = True) -> None:
+        """For the start of a worker. Raises RetentionTooShort. All other errors come again when a value is set."""
+        with suppress(DistlogError):
+            if creates or self.client.describe_log(self.log):
+                self._prepare(is_start=True)
 
     def set(self, key: str, value: bytes, expires: float | None = None) -> None:
         """`expires`: a shorter lifetime than the store's."""
@@ -128,7 +138,7 @@ class ResultStore:
             self._prepare()
             written = self.client.produce(*records, log=self.log)
         if written == 0:
-            options: LogOptions = {"compact": self._compact, "retention_seconds": self._expires}
+            options: LogOptions = {"compact": self._compact, "index": True, "retention_seconds": self._expires}
             self.client._reactor.run(adapters.restore_settings(self.client._client, self.log, options))
         return written
 
@@ -170,7 +180,7 @@ class ResultStore:
         watch.join(follower, end.next_offset)
         watch.put_first([record for record in await self._look_up(watch.keys) if record])
 
-    def _prepare(self) -> LogInfo:
+    def _prepare(self, is_start: bool = False) -> LogInfo:
         """Creates the log if it is missing, and makes it keep records for as long as this store needs them."""
         try:
             info: LogInfo = self.client.describe_log(self.log)
@@ -184,15 +194,19 @@ class ResultStore:
             except DistlogError as error:
                 if error.reason != "ACL_DENIED":
                     raise
-                _log.warning('the log "%s" deletes results after %g s, before they expire; an administrator can change that, '
-                             "with `distlog-client log set %s --retention-age %s`", self.log, info.retention_seconds, self.log,
-                             f"{math.ceil(self._expires)}s" if self._expires else "none")
+                age: str = f"{math.ceil(self._expires)}s" if self._expires else "none"
+                problem: str = (f'the log "{self.log}" deletes results after {info.retention_seconds:g} s, before they expire; '
+                                f"an administrator can run `distlog-client log set {self.log} --retention-age {age}`")
+                if is_start:
+                    raise RetentionTooShort(problem) from None
+                _log.warning("%s", problem)  # a task has run already, and a short-lived result is better than none
         self._max_bytes = info.max_record_bytes
         return info
 
     def _create(self) -> LogInfo:
         try:
-            return self.client.create_log(self.log, if_not_exists=True, compact=self._compact, retention_seconds=self._expires)
+            return self.client.create_log(self.log, if_not_exists=True, compact=self._compact, index=True,
+                                          retention_seconds=self._expires)
         except DistlogError as error:
             if error.reason != "LOG_EXISTS":
                 raise
@@ -260,7 +274,7 @@ class _Follower:
         self.log_id: int = log_id
         self.watches: dict[bytes, set[_Watch]] = {}  # by key
         self.failure: Exception | None = None
-        cluster.runtime.spawn(self._run(Read(cluster, offset, None, b"", "fail", "", log, log_id)))
+        cluster.runtime.spawn(self._run(Read(cluster, offset, None, None, "fail", "", log, log_id)))
 
     def remove(self, watch: _Watch, keys: Collection[bytes]) -> None:
         for key in keys:

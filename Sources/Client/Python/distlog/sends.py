@@ -2,6 +2,7 @@
 
 1. While the application has a record or a batch, a `Sends` is open in its context: in its thread or task, and in the tasks
    that it starts. Nested loops have one each. A `Relay` leads to it from a task that lets other tasks fetch its records.
+   A thread pool passes on no context, so `follow_pools` does that, and has the loop wait for the pool's task as for a record.
 2. A producer, of any client, adds the future of each record to the open ones, and removes it when it has the outcome.
 3. A failed record stays in `failures` until the application has seen its error: it has asked the future, or a `flush` or
    `close` of that producer has raised inside the same loop. If the loop has a later record by then, the error may be what
@@ -14,10 +15,12 @@ Producers, loops and commits may be in different threads, so each change here is
 from __future__ import annotations
 
 import contextvars
+import functools
 import threading
 import weakref
 from collections.abc import Callable
-from typing import Protocol
+from concurrent.futures import Future, ThreadPoolExecutor
+from typing import Any, ClassVar, Protocol
 
 from .codes import StatusCode
 from .runtime import Condition, Poller, Runtime
@@ -27,11 +30,13 @@ Failures = dict["Sent", tuple[Exception, object]]
 """The failed records whose error one loop has not seen, each with that error and its producer."""
 
 current: contextvars.ContextVar[tuple[Sends | Relay, ...]] = contextvars.ContextVar("sends", default=())
+_TASK_TIMEOUT: float = 5  # seconds; as for a record, a commit waits twice as long
 
 
 class Sent:
     """The part of a producer's future that reports to the loops in which its record was sent."""
 
+    has_producers: ClassVar[bool] = False  # whether this process has ever made one
     _sends: tuple[Sends, ...] = ()
     _calling_back: int = 0  # the thread that is giving the future its error
 
@@ -39,7 +44,7 @@ class Sent:
         """`timeout`: that of the producer's client."""
         self._sends = _resolve(loops)
         for sends in self._sends:
-            if sends.is_open:
+            if sends.is_open or sends.tasks:
                 sends.is_used = True
                 sends.waiting[self] = timeout
 
@@ -63,14 +68,59 @@ class Sent:
             next((each for each in reversed(loops) if each.failures is sends.failures), sends).see(self)
 
 
+class _PoolTask(Sent):
+    """A function that a loop has given to a thread pool. Until it ends, it may send records for that loop."""
+
+    def __init__(self, loops: tuple[Sends, ...]) -> None:
+        self._join(loops, _TASK_TIMEOUT)
+        for sends in loops:
+            sends.tasks[self] = None
+
+    def run(self, function: Callable[[], object]) -> object:
+        token: contextvars.Token[tuple[Sends | Relay, ...]] = current.set(self._sends)
+        try:
+            return function()
+        finally:
+            current.reset(token)
+            self.end()
+
+    def end(self, _: object = None) -> None:
+        for sends in self._sends:
+            sends.tasks.pop(self, None)
+        self._note_end()
+
+
+@functools.cache
+def follow_pools() -> None:
+    """Wraps `ThreadPoolExecutor.submit`. Outside of a consumer's loop, that changes nothing."""
+    submit: Callable[..., Future[Any]] = ThreadPoolExecutor.submit
+
+    @functools.wraps(submit)
+    def submit_for_loops(pool: ThreadPoolExecutor, function: Callable[..., object], /, *args: Any, **kwargs: Any) -> Future[Any]:
+        loops: tuple[Sends, ...] = tuple(sends for sends in _resolve(current.get()) if sends.is_open or sends.tasks)
+        if not loops or type(pool).__name__ == "InterpreterPoolExecutor":  # that one shares no producer
+            return submit(pool, function, *args, **kwargs)
+        task: _PoolTask = _PoolTask(loops)
+        try:
+            future: Future[Any] = submit(pool, task.run, functools.partial(function, *args, **kwargs))
+        except BaseException:
+            task.end()
+            raise
+        future.add_done_callback(task.end)  # it may be cancelled before it runs
+        return future
+    ThreadPoolExecutor.submit = submit_for_loops  # type: ignore[method-assign, assignment]
+
+
 class Sends:
     """The records that a loop or a handler has sent while it had one record or batch."""
 
-    __slots__ = ("failures", "is_open", "is_passed", "is_used", "seen", "waiting", "wake")
+    __slots__ = ("failures", "is_open", "is_passed", "is_used", "seen", "tasks", "waiting", "wake")
 
     def __init__(self, failures: Failures) -> None:
+        follow_pools()
         self.failures: Failures = failures  # of the whole loop
         self.waiting: dict[Sent, float] = {}
+        self.tasks: dict[_PoolTask, None] = {}  # these are in `waiting`, too
         self.is_open: bool = True
         self.is_used: bool = False
         self.is_passed: bool = False
@@ -109,9 +159,14 @@ class Sends:
         self.wake = lambda: poller.defer(ended.notify)
         while waiting := self.waiting.copy():
             # A producer that runs ends a batch within its timeout. One in an event loop that has stopped never does.
-            if not await ended.until(lambda: not self.waiting, 2 * max(waiting.values())) and len(self.waiting) == len(waiting):
+            # A pool's task may take any time, unless the process has no producer with which it could send.
+            has_ended: bool = await ended.until(lambda: not self.waiting, 2 * max(waiting.values()))
+            if not has_ended and self.waiting == waiting and waiting.keys() - self.tasks.copy().keys():
                 return DistlogError(StatusCode.DEADLINE_EXCEEDED, "OUTCOME_UNKNOWN",
                                     "records that the loop has sent are not acknowledged, so its position is not committed")
+            if not (has_ended or Sent.has_producers):
+                for task in self.tasks.copy():
+                    task.end()
         if self._unseen():
             await runtime.sleep(0)  # asyncio runs a future's callbacks in its next pass
         return self._unseen()

@@ -50,6 +50,7 @@ class Settings:
         if not re.fullmatch(r"[\w.~+/=-]*", self.token, re.ASCII):  # RFC 6750 section 2.1
             raise ValueError("`token` has characters that no access token has")
         self.timeout = _seconds(setting("TIMEOUT") or "30s")
+        self.follows_successor: bool = False  # after one failed call, the client uses a cluster that has replaced its own
 
 
 def _certificates(ca: str, cert: str, key: str) -> Certificates:

@@ -215,7 +215,7 @@ class DistlogError(Exception):
     After a failed write, `is_outcome_unknown` says whether the records may be in the log nevertheless.
     """
 
-    _is_final: bool = False  # for a refused password: the client waits for no new one
+    _is_final: bool = False  # the client waits neither for a new password, nor for a cluster that another has replaced
 
     def __init__(self, code: StatusCode, reason: str, text: str, metadata: Mapping[str, str] = {}) -> None:
         super().__init__(f"{reason or code.name}: {text}")

@@ -21,7 +21,7 @@ _ProduceRequest = message("log.v1.ProduceRequest")
 _ProduceAllRequest = message("log.v1.ProduceAllRequest")
 _MAX_PRODUCE_CALLS: int = 64  # at the same time; each needs a producer id
 _REFUSALS: tuple[str, ...] = ("OFFSET_MISMATCH", "LOG_", "QUEUE_FULL", "NOT_A_QUEUE", "GUARD_STALE", "NOT_INDEXED",
-                              "OFFSET_OUT_OF_RANGE")
+                              "OFFSET_OUT_OF_RANGE", "ID_EXISTS")
 
 
 class Writer:
@@ -117,5 +117,5 @@ class Writers:
 
 def is_fault_of_a_record(error: DistlogError) -> bool:
     # The message of INVALID_ARGUMENT begins with the field.
-    return (error.reason in ("RECORD_TOO_LARGE", "MESSAGE_TOO_LARGE", "CONFLICT")
+    return (error.reason in ("RECORD_TOO_LARGE", "MESSAGE_TOO_LARGE", "CONFLICT", "ID_EXISTS")
             or str(error).startswith("INVALID_ARGUMENT: records["))

@@ -77,7 +77,7 @@ class ApplicationRecorder(AggregateRecorder, persistence.ApplicationRecorder):
         return list(itertools.islice(self.notifications(first, end, topics, max(limit, 2)), limit)) if first < end else []
 
     def notifications(self, start: int, stop: int | None, topics: Sequence[str], batch: int = 1000) -> Iterator[Notification]:
-        for record in self.client.consume(start, log=self.log, stop=stop, tags=topics, max_records=batch):
+        for record in self.client.consume(start, log=self.log, stop=stop, tags=topics or None, max_records=batch):
             yield Notification(**stored_fields(record), id=record.offset + 1)
 
     def max_notification_id(self) -> int | None:

@@ -103,7 +103,7 @@ def over_http(connection, setup):
 
     def send(**fields):
         body = json.dumps({"worker": f"w{os.getpid()}", "logs": setup["logs"], "max": setup["batch"] or 1, "wait": 0.2,
-                           "lease": setup["lease"] or 3000, **fields})
+                           "lease": setup["lease"] or 3000, "onLost": "skip", **fields})
         while True:
             try:
                 link.request("POST", f"/v1/groups/{setup['group']}/work", body)

@@ -64,7 +64,9 @@ extension RealProcesses {
       #expect(denied.output == "")
       let usage = try await DistlogClientProcess(server).run(["consume", "-o", "json", "--bad"])
       #expect(try Self.object("error", usage.errorOutput)["code"] as? String == "USAGE")
-      let produced = try await DistlogClientProcess(server).run(["-o", "json", "produce", "a", "b"])
+      let produced = try await DistlogClientProcess(server).run([
+        "-o", "json", "produce", "--log", "default", "a", "b",
+      ])
       #expect(produced.output.hasPrefix(#"{"offset":0,"lastOffset":1,"records":2,"#))
       #expect(produced.errorOutput == "")
       let consumed = try await DistlogClientProcess(server).run(["-o", "json", "cat"])

@@ -94,7 +94,9 @@ extension RealProcesses {
       let consumed = try await client.run(["consume", "--format", "%o=%v"])
       let expected = offsets.enumerated().map { "\($1)=value \($0)\n" }.joined()
       #expect(offsets.count == 10 && consumed.output == expected, "\(consumed.output)")
-      let each = try await client.run(["produce", "a", "b", "--ack-output", "offsets"])
+      let each = try await client.run([
+        "produce", "--log", "default", "a", "b", "--ack-output", "offsets",
+      ])
       #expect(each.output == "10\n11\n")
     }
 
@@ -113,7 +115,9 @@ extension RealProcesses {
 
     @Test func `an interrupted reader prints its summary`() async throws {
       let server = try await ServerProcess.started()
-      let produced = try await DistlogClientProcess(server).run(["produce", "one", "two"])
+      let produced = try await DistlogClientProcess(server).run([
+        "produce", "--log", "default", "one", "two",
+      ])
       #expect(produced.status == 0, "\(produced.errorOutput)")
       let follower = try ClientRun(server, ["consume", "--follow"])
       #expect(try await follower.line() == "one")

@@ -41,17 +41,17 @@ extension RealServerTests {
     var (skipping, listening) = (options, options)
     skipping.lost = .skip
     listening.onEvent = { _ in }
-    for name in ["skipping", "listening"] { try await client.createGroup(name, logs: ["in"]) }
+    try await client.createGroup("late", logs: ["in"])
     try await client.truncateLog("in", before: 2)
-    for (name, accepting) in [("skipping", skipping), ("listening", listening)] {
+    for refusing in [options, listening] {
       let error = await #expect(throws: DistlogError.self) {
-        try await client.group(name, logs: ["in"], options).run { _ in }
+        try await client.group("late", logs: ["in"], refusing).run { _ in }
       }
       #expect(error?.reason == "OFFSET_TRUNCATED")
-      let member = try client.group(name, logs: ["in"], accepting)
-      try await member.run { #expect($0.record.offset == 2) }
-      #expect(member.lostRecords == 2)
     }
+    let member = try client.group("late", logs: ["in"], skipping)
+    try await member.run { #expect($0.record.offset == 2) }
+    #expect(member.lostRecords == 2)
   }
 
   @Test func `members store each output once and in its key's order, and none of a failed attempt`()

@@ -12,7 +12,7 @@ from contextvars import ContextVar, Token
 from functools import cache, cached_property
 from typing import Any, TypeVar
 
-from celery import exceptions, states  # type: ignore[import-untyped]
+from celery import exceptions, signals, states  # type: ignore[import-untyped]
 from celery.backends.base import KeyValueStoreBackend  # type: ignore[import-untyped]
 from celery.canvas import maybe_signature  # type: ignore[import-untyped]
 from celery.result import GroupResult, ResultSet, allow_join_result, result_from_tuple  # type: ignore[import-untyped]
@@ -21,7 +21,7 @@ from kombu.exceptions import EncodeError
 
 from distlog_kombu import masked
 
-from ..results import ResultStore, ResultTooLarge
+from ..results import ResultStore, ResultTooLarge, RetentionTooShort
 from ..types import bytes_of
 from .broker import Broker, as_kombu_errors
 from .chords import Chord, Part
@@ -248,6 +248,18 @@ class Backend(KeyValueStoreBackend):  # type: ignore[misc]
         if state in states.PROPAGATE_STATES:
             raise exceptions.ChordError(f"Dependency {task_id} raised {value!r}") from value
         return value
+
+
+@signals.worker_ready.connect  # type: ignore[untyped-decorator]
+def _check_logs(sender: Any, **_: object) -> None:
+    """Ends a worker whose results would vanish early, before it takes a task. Celery only logs an `Exception` of a receiver."""
+    if isinstance(backend := sender.app.backend, Backend):
+        try:
+            backend._results.check()
+            backend._chords.check(creates=False)
+        except RetentionTooShort as error:
+            _log.critical("%s", error)
+            raise exceptions.WorkerShutdown(1) from None
 
 
 @cache

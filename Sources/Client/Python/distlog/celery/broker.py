@@ -103,11 +103,13 @@ def with_password(urls: str, password: str) -> str:
 def _parse(url: str) -> tuple[str, dict[str, Any]]:
     """The servers of one URL, and its other settings."""
     parts: SplitResult = urlsplit(url)
-    if parts.scheme != "distlog" or parts.path.strip("/") or parts.fragment:
+    options: dict[str, Any] = dict(parse_qsl(parts.query, keep_blank_values=True))
+    unknown: set[str] = options.keys() - _OPTIONS
+    # Before an `@`, an unknown option may be the rest of a password.
+    if parts.scheme != "distlog" or parts.path.strip("/") or parts.fragment or unknown and "@" in parts.query:
         raise ValueError("`broker_url` must look like distlog://USER:PASSWORD@HOST:PORT,HOST:PORT?ca=FILE, "
                          "with special characters percent-encoded")
-    options: dict[str, Any] = dict(parse_qsl(parts.query, keep_blank_values=True))
-    if unknown := options.keys() - _OPTIONS:
+    if unknown:
         raise ValueError(f"`broker_url` has no option {min(unknown)!r}; there are {', '.join(_OPTIONS)}")
     for name in options.keys() & ("lease", "timeout"):
         if not (seconds := typed_text.seconds(options[name])):

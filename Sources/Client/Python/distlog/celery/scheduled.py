@@ -27,7 +27,8 @@ def _scheduled(state: Any, **options: Any) -> list[dict[str, Any]]:
                 message.accept = consumer.accept
                 request: Any = _request(message, state)
                 if request.eta:  # and not the pause after a failed attempt
-                    found.append({"eta": request.eta.isoformat(), "priority": _PRIORITY, "request": request.info()})
+                    info: dict[str, Any] = request.info(safe=options.get("safe"))
+                    found.append({"eta": request.eta.isoformat(), "priority": _PRIORITY, "request": info})
     return found
 
 

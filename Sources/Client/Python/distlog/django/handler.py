@@ -13,6 +13,7 @@ from django.utils import timezone
 from ..members.base_session import process_name
 from ..members.work import NeverRetry, RetryAfter
 from ..queues.job import Job, _with_frames
+from ..types import DistlogError
 from . import calls
 from .backend import Backend
 from .framework import TaskContext, TaskResult, TaskResultStatus, normalize_json, signals
@@ -52,7 +53,8 @@ def _run(backend: Backend, job: Job, result: TaskResult[..., Any]) -> None:
         raise
     except BaseException as error:
         result.errors.append(calls.error_of(error))
-        _finish(backend, job, result, "FAILED")
+        may_retry: bool = backend.retries and not isinstance(error, NeverRetry) and _has_attempts_left(backend, job)
+        _finish(backend, job, result, "FAILED", may_retry)
         if backend.retries or isinstance(error, (NeverRetry, KeyboardInterrupt)):
             raise
         raise NeverRetry(_with_frames(error)) from error
@@ -62,9 +64,16 @@ def _run(backend: Backend, job: Job, result: TaskResult[..., Any]) -> None:
     _finish(backend, job, result, "SUCCESSFUL")
 
 
-def _finish(backend: Backend, job: Job, result: TaskResult[..., Any], status: str) -> None:
+def _has_attempts_left(backend: Backend, job: Job) -> bool:
+    try:
+        return job.attempt < backend.client.describe_queue(job.log).options["max_attempts"]
+    except DistlogError:
+        return True
+
+
+def _finish(backend: Backend, job: Job, result: TaskResult[..., Any], status: str, may_retry: bool = False) -> None:
     """A receiver's error is only logged."""
     calls.update(result, status=TaskResultStatus(status), finished_at=timezone.now())
     if status != "READY" and not job.is_cancelled:  # another attempt may have ended meanwhile
-        backend.outcomes.save(result)
+        backend.outcomes.save(result, may_retry)
     signals.task_finished.send_robust(type(result.task.get_backend()), task_result=result)

@@ -115,7 +115,7 @@ class GroupCalls:
 
     async def create_group(self, name: str, logs: str | Sequence[str], *, start: Start = "earliest",
                            if_not_exists: bool = False, **options: Unpack[GroupOptions]) -> GroupInfo:
-        """Creates a group before its first member does. With `if_not_exists`, one that has the given settings may exist."""
+        """Creates a group before its first member does. With `if_not_exists`, it may exist with these settings, or updated."""
         config, position = config_of(logs, options), start_of(start)
         if if_not_exists and start != "earliest":
             with contextlib.suppress(DistlogError):  # the next call reports a refusal
@@ -123,7 +123,7 @@ class GroupCalls:
                 warn_of_unused_start(name)
         info = await self._cluster.call("/log.v1.Groups/CreateGroup", group=name, config=config, start=position,
                                         if_not_exists=if_not_exists, repeats=if_not_exists)
-        if if_not_exists:
+        if if_not_exists and not info.was_set:
             check_same(info, config)
         return _info(info)
 

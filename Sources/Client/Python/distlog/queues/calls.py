@@ -100,7 +100,7 @@ class QueueCalls:
 
     async def create_queue(self, name: str, *, if_not_exists: bool = False, content_type: str = "",
                            **options: Unpack[QueueOptions]) -> QueueInfo:
-        """Creates a queue. Fails with LOG_EXISTS unless `if_not_exists` is set and the queue has the given settings."""
+        """Creates a queue. Fails with LOG_EXISTS unless `if_not_exists` is set, and it has these settings or was updated."""
         return _info(await call(self._cluster, "CreateQueue", queue=name, if_not_exists=if_not_exists, repeats=if_not_exists,
                                 config={"content_type": content_type, **_config(options)}))
 

@@ -18,7 +18,7 @@ from .connection import Connection
 from .streams import OK, Status, Stream
 
 _CANCELLED: Status = Status(StatusCode.CANCELLED, "the call was cancelled")
-_MAX_SILENCE: float = 10  # seconds; after a timeout, a connection that was silent for so long may have lost its network
+_MAX_SILENCE: float = 2.5  # seconds; after a timeout, a connection that was silent for so long may have lost its network
 
 Metadata = tuple[tuple[str, str], ...]
 

@@ -34,6 +34,7 @@ class Command(BaseCommand):
                 await_servers(backend.client_arguments, queues[0])
             for queue in queues:
                 adapters.ensure_queue(backend.client, queue)
+            backend.outcomes.check()
             schedules.synchronize(backend)
             _close_connections()
             work(dict.fromkeys(queues, functools.partial(handler.handle, backend)), client=backend.client_arguments,
