@@ -113,7 +113,7 @@ let node: [Target] = [
     "CommitLog", "LogState", "Maintenance", "Replication"
   ),
   layer(
-    "Node", "Bucket",
+    "Features/Bucket", "Bucket",
     uses: "Mutants", "Raft", "ClusterProtocol", "CommitLog", "LogState", "Maintenance",
     "Replication"),
   layer(
@@ -138,7 +138,7 @@ let node: [Target] = [
     "Replication", "ReplicaAccess", "LogOperations",
     products: nio),
   layer(
-    "Node", "Settings",
+    "Server", "Settings",
     uses: "AccessControl", "LogAPI", "TextFile", "CommitLog", "TLS", "S3", "RPC", "Maintenance",
     "Replication",
     "Coordinators", "ReplicaRunner",
@@ -148,7 +148,7 @@ let node: [Target] = [
     uses: "Protobuf", "GRPCWire", "AccessControl", "ClusterProtocol", "LogAPI", "TextFile", "TLS",
     "AccessTokens", "Passwords", "Serving", "RPC", "LogState", "Settings", products: [nioCore]),
   layer(
-    "Node", "Users",
+    "Features/Users", "Users",
     uses: "Protobuf", "GRPCWire", "AccessControl", "Raft", "ClusterProtocol", "LogAPI", "CommitLog",
     "Passwords", "LogState", "Replication", "Coordinators", "ReplicaAccess", "ReplicaRunner",
     "LogOperations", "AccessGate", products: [nioCore]),
@@ -158,11 +158,11 @@ let node: [Target] = [
     "LogState", "Maintenance", "Replication", "ReplicaAccess", "ReplicaRunner", "LogOperations",
     products: nio + logging),
   layer(
-    "Node", "APIDescription",
+    "Features/HTTP", "APIDescription",
     uses: "TextFormats", "ProtobufJSON", "LogAPI", products: [yams], embedding: "routes.yaml",
     "components.yaml"),
   layer(
-    "Node", "HTTPFrontend",
+    "Features/HTTP", "HTTPFrontend",
     uses: "Protobuf", "GRPCWire", "AccessControl", "JSON", "ProtobufJSON", "Jobs", "Terms",
     "ClusterProtocol", "LogAPI", "TLS", "Serving", "RPC", "HTTP1", "LogState", "Replication",
     "LogOperations", "GRPCFrontend", "Settings", "AccessGate", "Observability", "APIDescription",
@@ -175,14 +175,14 @@ let node: [Target] = [
     "Page/topic-actions.js", "Page/users.js", "Page/view.js", "Page/waiting.js", "Page/jobs.js",
     "Page/queue.js", "Page/queue-actions.js", "Page/queues.js"),
   layer(
-    "Node", "KafkaFrontend",
+    "Features/Kafka", "KafkaFrontend",
     uses: "Protobuf", "GRPCWire", "AccessControl", "Metrics", "Jobs", "KafkaWire", "Raft",
     "ClusterProtocol", "LogAPI", "CommitLog", "TLS", "Passwords", "Expressions", "Compression",
     "KafkaRecords", "Serving", "RPC", "LogState", "Replication", "Coordinators", "ReplicaAccess",
     "LogOperations", "AccessGate", "Users",
     products: nio + logging),
   layer(
-    "Node", "Ports",
+    "Server", "Ports",
     uses: "CommitLog", "TLS", "Serving", "RPC", "HTTP1", "Replication", "Coordinators",
     "ReplicaRunner",
     "LogOperations", "Settings", "AccessGate", "KafkaFrontend",
@@ -193,12 +193,12 @@ let node: [Target] = [
     "Replication", "Coordinators", "Bucket", "ReplicaAccess", "ReplicaRunner", "LogOperations",
     products: nio),
   layer(
-    "Node", "Joining",
+    "Server", "Joining",
     uses: "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "KafkaRecords", "RPC", "LogState",
     "Maintenance", "Replication", "Coordinators", "ReplicaAccess", "ReplicaRunner", "Settings",
     products: nio + logging),
   layer(
-    "Node", "Agent",
+    "Server", "Agent",
     uses: "Protobuf", "GRPCWire", "ProtobufJSON", "Raft", "ClusterProtocol", "LogAPI", "CommitLog",
     "TLS", "S3", "RPC", "LogState", "Maintenance", "Replication", "Bucket", "ReplicaAccess",
     "ReplicaRunner", "LogOperations", "GRPCFrontend", "Settings", "AccessGate", "Users",
@@ -277,7 +277,7 @@ let tests: [Target] = [
     "Unit/Core", "ProtobufJSONTests",
     uses: "TextFormats", "ProtobufJSON", "APIDescription", "TestSupport"),
   test(
-    "Unit/Node", "BucketTests",
+    "Unit/Features", "BucketTests",
     uses: "Raft", "ClusterProtocol", "CommitLog", "LogState", "Maintenance", "Replication",
     "Bucket", "SimulatedDisk"),
   test("Unit/Core", "DiskPlannerTests", uses: "DiskPlanner"),
@@ -294,19 +294,19 @@ let tests: [Target] = [
     uses: "Protobuf", "Jobs", "Raft", "ClusterProtocol", "CommitLog", "LogState", "Maintenance",
     "Replication", "SimulatedDisk", "TestReplicas"),
   test(
-    "Unit/Node", "QueueTests",
+    "Unit/Features", "QueueTests",
     uses: "Protobuf", "Jobs", "Raft", "ClusterProtocol", "CommitLog", "LogState", "Replication",
     "Coordinators", "SimulatedDisk", "TestSupport", "TestReplicas"),
   test(
-    "Unit/Node", "ConsumerGroupTests",
+    "Unit/Features", "ConsumerGroupTests",
     uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog", "LogState", "Maintenance",
     "Replication", "Coordinators", "SimulatedDisk", "TestReplicas"),
   test(
-    "Unit/Node", "KafkaGroupTests",
+    "Unit/Features", "KafkaGroupTests",
     uses: "Protobuf", "KafkaWire", "Raft", "ClusterProtocol", "CommitLog", "LogState",
     "Replication", "Coordinators", "MixedConsumers", "TestReplicas"),
   test(
-    "Unit/Node", "TransactionTests",
+    "Unit/Features", "TransactionTests",
     uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog", "LogState", "Replication",
     "Coordinators", "SimulatedDisk", "TestReplicas"),
   test(
@@ -369,17 +369,17 @@ let tests: [Target] = [
     uses: "Protobuf", "GRPCWire", "LogAPI", "RPC", "LogState", "Replication", "ReplicaRunner",
     "LogOperations", "GRPCFrontend"),
   test(
-    "Unit/Node", "KafkaFrontendTests",
+    "Unit/Features", "KafkaFrontendTests",
     uses: "AccessControl", "KafkaWire", "CommitLog", "KafkaRecords", "RPC", "LogState",
     "ReplicaRunner", "LogOperations", "AccessGate", "KafkaFrontend", "LocalServer",
     products: nio + logging),
   test("Unit/Node", "AccessGateTests", uses: "AccessControl", "LogAPI", "AccessGate"),
-  test("Unit/Node", "SettingsTests", uses: "ReplicaRunner", "Settings"),
+  test("Unit/Server", "SettingsTests", uses: "ReplicaRunner", "Settings"),
   test(
     "Unit/Node", "ObservabilityTests",
     uses: "Raft", "ClusterProtocol", "ReplicaAccess", "ReplicaRunner", "Observability",
     products: logging),
-  test("Unit/Node", "PortsTests", uses: "Settings", "Ports"),
+  test("Unit/Server", "PortsTests", uses: "Settings", "Ports"),
   test("Unit/Programs", "BenchTests", uses: "Metrics", "distlog-bench"),
   test(
     "Process/Swift", "InteropTests", uses: "TestSupport"),

@@ -62,7 +62,8 @@ def api(tree: pathlib.Path) -> Iterator[str]:
 
 def served(tree: pathlib.Path, has_kafka: bool) -> Iterator[str]:
     """The routes, Kafka APIs and metrics of a real cluster's leader. Tries each text in the sources that looks like a path."""
-    sources = "".join(path.read_text() for path in tree.glob("Sources/Node/**/*.swift"))
+    files = [path for folder in ("Node", "Features", "Server") for path in tree.glob(f"Sources/{folder}/**/*.swift")]
+    sources = "".join(path.read_text() for path in files)
     paths = sorted({"/", "/v1/stream/log", *re.findall(r'"(/[a-z0-9]+(?:/[a-z0-9]+)*)"', sources)})
     with servers.Workspace() as workspace, collector.Collector() as traces:
         # Some metrics exist only with a tracer, a cursor, a group, a Kafka request, or an alarm.

@@ -40,7 +40,7 @@ def faults_of_names() -> Iterator[str]:
         if not NOT_A_USE.match(line):
             for name in sorted(set(LITERAL.findall(line)) & declared - statuses | set(SWIFT_REASON.findall(line))):
                 yield f"{place}: use a case of ErrorReason or AlarmKind for {name}"
-    for place, line in (*lines("Sources/Client/Python/distlog", "*.py"), *lines("Sources/Node/HTTPFrontend", "*.js")):
+    for place, line in (*lines("Sources/Client/Python/distlog", "*.py"), *lines("Sources/Features/HTTP/HTTPFrontend", "*.js")):
         names = set(LITERAL.findall(line))
         if names & declared or SCRIPT_USE.search(line):
             for name in sorted(names - declared - statuses):

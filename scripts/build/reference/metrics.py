@@ -88,7 +88,8 @@ def declared(source: str) -> list[Metric]:
 
 
 def page() -> str:
-    sources = [text for text in swift("Sources/IO", "Sources/Node") if "MetricsText" in text and re.search(NAME, text)]
+    texts = swift("Sources/IO", "Sources/Node", "Sources/Features", "Sources/Server")
+    sources = [text for text in texts if "MetricsText" in text and re.search(NAME, text)]
     left = [metric for source in sources for metric in declared(with_names_inlined(source))]
     parts = [INTRODUCTION]
     for title, (prefixes, note) in SECTIONS.items():

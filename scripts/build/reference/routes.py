@@ -8,7 +8,7 @@ import yaml
 
 from _pages import code, grpc_methods, read, table
 
-FOLDER: str = "Sources/Node/APIDescription"
+FOLDER: str = "Sources/Features/HTTP/APIDescription"
 INTRODUCTION: str = """# Routes
 
 Every route of the [HTTP port](../http.md). A server describes the responses too, in OpenAPI 3.1 at `/v1/openapi.json`.

@@ -3,7 +3,7 @@
 import pathlib
 import re
 
-SOURCE: pathlib.Path = pathlib.Path(__file__).resolve().parents[3] / "Sources/Node/Settings/Setting.swift"
+SOURCE: pathlib.Path = pathlib.Path(__file__).resolve().parents[3] / "Sources/Server/Settings/Setting.swift"
 INTRODUCTION: str = """# Settings of a server
 
 Each key also has a flag and an environment variable: `listen.rpc`, `--listen-rpc`, `DISTLOG_LISTEN_RPC`.

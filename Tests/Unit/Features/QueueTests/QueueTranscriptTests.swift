@@ -2,7 +2,7 @@ import TestSupport
 import Testing
 
 @Suite struct QueueTranscriptTests {
-  static let folder = TranscriptFolder("Tests/Unit/Node/QueueTests/QueueTranscripts")
+  static let folder = TranscriptFolder("Tests/Unit/Features/QueueTests/QueueTranscripts")
 
   @Test(arguments: folder.names)
   func `the commands of a queue's transcript give the recorded entries and answers`(_ name: String)
