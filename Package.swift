@@ -108,15 +108,6 @@ let node: [Target] = [
     uses: "Protobuf", "GRPCWire", "JSON", "Jobs", "Terms", "Mutants", "Raft", "DiskPlanner",
     "ClusterProtocol", "CommitLog", "LogState", "Maintenance", "Indexing"),
   layer(
-    "Node", "Coordinators",
-    uses: "Protobuf", "JSON", "Jobs", "KafkaWire", "Mutants", "Raft", "ClusterProtocol",
-    "CommitLog", "LogState", "Maintenance", "Replication"
-  ),
-  layer(
-    "Features/Bucket", "Bucket",
-    uses: "Mutants", "Raft", "ClusterProtocol", "CommitLog", "LogState", "Maintenance",
-    "Replication"),
-  layer(
     "Node", "ReplicaAccess",
     uses: "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "LogState", "Maintenance",
     "Replication",
@@ -124,13 +115,12 @@ let node: [Target] = [
   layer(
     "Node", "ReplicaRunner",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS",
-    "Serving", "RPC", "LogState", "Maintenance", "Replication", "Bucket", "ReplicaAccess",
+    "Serving", "RPC", "LogState", "Maintenance", "Replication", "ReplicaAccess",
     products: nio),
   layer(
     "Node", "LogOperations",
-    uses: "Protobuf", "TextFormats", "JSON", "Jobs", "Terms", "KafkaWire", "Raft",
-    "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "LogState", "Maintenance", "Indexing",
-    "Replication", "Coordinators", "ReplicaAccess",
+    uses: "Protobuf", "TextFormats", "Terms", "Raft", "ClusterProtocol", "LogAPI", "CommitLog",
+    "Serving", "LogState", "Maintenance", "Indexing", "Replication", "ReplicaAccess",
     products: [nioCore]),
   layer(
     "Node", "GRPCFrontend",
@@ -138,24 +128,83 @@ let node: [Target] = [
     "Replication", "ReplicaAccess", "LogOperations",
     products: nio),
   layer(
-    "Server", "Settings",
-    uses: "AccessControl", "LogAPI", "TextFile", "CommitLog", "TLS", "S3", "RPC", "Maintenance",
-    "Replication",
-    "Coordinators", "ReplicaRunner",
-    products: logging + [yams]),
-  layer(
     "Node", "AccessGate",
-    uses: "Protobuf", "GRPCWire", "AccessControl", "ClusterProtocol", "LogAPI", "TextFile", "TLS",
-    "AccessTokens", "Passwords", "Serving", "RPC", "LogState", "Settings", products: [nioCore]),
-  layer(
-    "Features/Users", "Users",
-    uses: "Protobuf", "GRPCWire", "AccessControl", "Raft", "ClusterProtocol", "LogAPI", "CommitLog",
-    "Passwords", "LogState", "Replication", "Coordinators", "ReplicaAccess", "ReplicaRunner",
-    "LogOperations", "AccessGate", products: [nioCore]),
+    uses: "Protobuf", "GRPCWire", "AccessControl", "ClusterProtocol", "LogAPI", "TLS",
+    "AccessTokens", "Passwords", "Serving", "RPC", "LogState", products: [nioCore]),
   layer(
     "Node", "Observability",
     uses: "Metrics", "JSON", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "RPC",
     "LogState", "Maintenance", "Replication", "ReplicaAccess", "ReplicaRunner", "LogOperations",
+    products: nio + logging),
+  layer(
+    "Node", "Administration",
+    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "RPC",
+    "Replication", "ReplicaAccess", "ReplicaRunner", "LogOperations",
+    products: nio),
+]
+
+let features: [Target] = [
+  layer(
+    "Features/Groups", "GroupCoordinator",
+    uses: "Protobuf", "KafkaWire", "Mutants", "Raft", "ClusterProtocol", "CommitLog", "LogState",
+    "Maintenance", "Replication"),
+  layer(
+    "Features/Groups", "GroupOperations",
+    uses: "Protobuf", "TextFormats", "GRPCWire", "Metrics", "KafkaWire", "ClusterProtocol",
+    "LogAPI", "CommitLog", "Serving", "RPC", "LogState", "Replication", "ReplicaAccess",
+    "LogOperations", "GRPCFrontend", "GroupCoordinator", products: [nioCore]),
+  layer(
+    "Features/Queues", "QueueCoordinator",
+    uses: "Protobuf", "JSON", "Jobs", "Mutants", "Raft", "ClusterProtocol", "CommitLog", "LogState",
+    "Maintenance", "Replication"),
+  layer(
+    "Features/Queues", "QueueOperations",
+    uses: "Protobuf", "GRPCWire", "Metrics", "JSON", "Jobs", "Raft", "ClusterProtocol", "LogAPI",
+    "CommitLog", "Serving", "RPC", "LogState", "Replication", "ReplicaAccess", "LogOperations",
+    "GRPCFrontend", "GroupOperations", "QueueCoordinator", products: [nioCore]),
+  layer(
+    "Features/Transactions", "TransactionCoordinator",
+    uses: "Mutants", "Raft", "ClusterProtocol", "CommitLog", "LogState", "Replication",
+    "GroupCoordinator"),
+  layer(
+    "Features/Transactions", "TransactionOperations",
+    uses: "Protobuf", "Metrics", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "LogState",
+    "Replication", "ReplicaAccess", "LogOperations", "GroupCoordinator", "GroupOperations",
+    "TransactionCoordinator"),
+  layer(
+    "Features/Erasure", "ErasureCoordinator",
+    uses: "Mutants", "Raft", "ClusterProtocol", "CommitLog", "LogState", "Maintenance",
+    "Replication"),
+  layer(
+    "Features/Erasure", "ErasureOperations",
+    uses: "Protobuf", "Jobs", "Terms", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "LogState",
+    "Maintenance", "Indexing", "Replication", "ReplicaAccess", "ReplicaRunner", "LogOperations",
+    "Observability", "GroupCoordinator", "QueueCoordinator", "QueueOperations",
+    "ErasureCoordinator", products: logging),
+  layer(
+    "Features/Users", "UserCoordinator",
+    uses: "Protobuf", "Mutants", "ClusterProtocol", "CommitLog", "LogState", "Replication"),
+  layer(
+    "Features/Users", "UserOperations",
+    uses: "Protobuf", "GRPCWire", "AccessControl", "Raft", "ClusterProtocol", "LogAPI", "CommitLog",
+    "Passwords", "LogState", "Replication", "ReplicaAccess", "ReplicaRunner", "LogOperations",
+    "AccessGate", "UserCoordinator", products: [nioCore]),
+  layer(
+    "Features/Bucket", "Bucket",
+    uses: "Mutants", "Raft", "ClusterProtocol", "CommitLog", "LogState", "Maintenance",
+    "Replication"),
+  layer(
+    "Features/Bucket", "BucketOperations",
+    uses: "GRPCWire", "Metrics", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "LogState",
+    "Maintenance", "Replication", "ReplicaAccess", "ReplicaRunner", "LogOperations", "Bucket",
+    products: [nioCore]),
+  layer(
+    "Features/Kafka", "KafkaFrontend",
+    uses: "Protobuf", "GRPCWire", "AccessControl", "Metrics", "Jobs", "KafkaWire", "Raft",
+    "ClusterProtocol", "LogAPI", "CommitLog", "TLS", "Passwords", "Expressions", "Compression",
+    "KafkaRecords", "Serving", "RPC", "LogState", "Replication", "ReplicaAccess", "LogOperations",
+    "AccessGate", "GroupCoordinator", "GroupOperations", "TransactionCoordinator",
+    "TransactionOperations", "UserOperations",
     products: nio + logging),
   layer(
     "Features/HTTP", "APIDescription",
@@ -165,7 +214,8 @@ let node: [Target] = [
     "Features/HTTP", "HTTPFrontend",
     uses: "Protobuf", "GRPCWire", "AccessControl", "JSON", "ProtobufJSON", "Jobs", "Terms",
     "ClusterProtocol", "LogAPI", "TLS", "Serving", "RPC", "HTTP1", "LogState", "Replication",
-    "LogOperations", "GRPCFrontend", "Settings", "AccessGate", "Observability", "APIDescription",
+    "LogOperations", "GRPCFrontend", "AccessGate", "Observability", "GroupOperations",
+    "QueueOperations", "APIDescription",
     products: nio + logging,
     embedding: "Page/page.html", "Page/page.css", "Page/tables.css", "Page/action.js",
     "Page/bucket.js", "Page/charts.js", "Page/cluster.js", "Page/command.js", "Page/consumers.js",
@@ -174,35 +224,46 @@ let node: [Target] = [
     "Page/router.js", "Page/server.js", "Page/session.js", "Page/sources.js", "Page/topic.js",
     "Page/topic-actions.js", "Page/users.js", "Page/view.js", "Page/waiting.js", "Page/jobs.js",
     "Page/queue.js", "Page/queue-actions.js", "Page/queues.js"),
+]
+
+/// The features that use others, by the names of their folders.
+let usedFeatures: [String: Set<String>] = [
+  "Queues": ["Groups"],  // the requests and outputs of workers
+  "Transactions": ["Groups"],  // offsets are committed in transactions
+  "Erasure": ["Groups", "Queues"],  // dead letters and jobs
+  "Kafka": ["Groups", "Transactions", "Users"],
+  "HTTP": ["Groups", "Queues"],
+]
+
+let server: [Target] = [
   layer(
-    "Features/Kafka", "KafkaFrontend",
-    uses: "Protobuf", "GRPCWire", "AccessControl", "Metrics", "Jobs", "KafkaWire", "Raft",
-    "ClusterProtocol", "LogAPI", "CommitLog", "TLS", "Passwords", "Expressions", "Compression",
-    "KafkaRecords", "Serving", "RPC", "LogState", "Replication", "Coordinators", "ReplicaAccess",
-    "LogOperations", "AccessGate", "Users",
-    products: nio + logging),
+    "Server", "ReplicaSetup",
+    uses: "Replication", "GroupCoordinator", "QueueCoordinator", "TransactionCoordinator",
+    "ErasureCoordinator", "UserCoordinator"),
+  layer(
+    "Server", "Settings",
+    uses: "AccessControl", "LogAPI", "TextFile", "CommitLog", "TLS", "S3", "RPC", "Maintenance",
+    "Replication", "ReplicaRunner", "AccessGate", "GroupCoordinator",
+    products: logging + [yams]),
   layer(
     "Server", "Ports",
-    uses: "CommitLog", "TLS", "Serving", "RPC", "HTTP1", "Replication", "Coordinators",
-    "ReplicaRunner",
-    "LogOperations", "Settings", "AccessGate", "KafkaFrontend",
+    uses: "AccessControl", "TextFile", "CommitLog", "TLS", "AccessTokens", "Serving", "RPC",
+    "HTTP1", "Replication", "ReplicaRunner", "LogOperations", "AccessGate", "GroupCoordinator",
+    "KafkaFrontend", "Settings",
     products: nio + logging),
-  layer(
-    "Node", "Administration",
-    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "RPC",
-    "Replication", "Coordinators", "Bucket", "ReplicaAccess", "ReplicaRunner", "LogOperations",
-    products: nio),
   layer(
     "Server", "Joining",
     uses: "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "KafkaRecords", "RPC", "LogState",
-    "Maintenance", "Replication", "Coordinators", "ReplicaAccess", "ReplicaRunner", "Settings",
+    "Maintenance", "Replication", "ReplicaAccess", "ReplicaRunner", "ReplicaSetup", "Settings",
     products: nio + logging),
   layer(
     "Server", "Agent",
     uses: "Protobuf", "GRPCWire", "ProtobufJSON", "Raft", "ClusterProtocol", "LogAPI", "CommitLog",
-    "TLS", "S3", "RPC", "LogState", "Maintenance", "Replication", "Bucket", "ReplicaAccess",
-    "ReplicaRunner", "LogOperations", "GRPCFrontend", "Settings", "AccessGate", "Users",
-    "Observability", "APIDescription", "HTTPFrontend", "Ports", "Administration", "Joining",
+    "TLS", "S3", "RPC", "LogState", "Maintenance", "Replication", "ReplicaAccess", "ReplicaRunner",
+    "LogOperations", "GRPCFrontend", "AccessGate", "Observability", "Administration",
+    "GroupOperations", "QueueOperations", "TransactionOperations", "ErasureOperations",
+    "UserOperations", "Bucket", "BucketOperations", "APIDescription", "HTTPFrontend", "Settings",
+    "Ports", "Joining",
     products: nio + logging),
 ]
 
@@ -210,12 +271,13 @@ let simulation: [Target] = [
   layer("Simulation", "SimulatedDisk", uses: "CommitLog"),
   layer(
     "Simulation", "MixedConsumers",
-    uses: "KafkaWire", "Raft", "ClusterProtocol", "LogState", "Coordinators"),
+    uses: "KafkaWire", "Raft", "ClusterProtocol", "LogState", "GroupCoordinator"),
   layer(
     "Simulation", "Simulator",
     uses: "Protobuf", "GRPCWire", "JSON", "Jobs", "Terms", "Mutants", "Raft", "ClusterProtocol",
-    "CommitLog", "LogState", "Maintenance", "Indexing", "Replication", "Coordinators", "Bucket",
-    "SimulatedDisk", "MixedConsumers"
+    "CommitLog", "LogState", "Maintenance", "Indexing", "Replication", "GroupCoordinator",
+    "QueueCoordinator", "TransactionCoordinator", "ErasureCoordinator", "UserCoordinator", "Bucket",
+    "ReplicaSetup", "SimulatedDisk", "MixedConsumers"
   ),
 ]
 
@@ -248,7 +310,7 @@ let tests: [Target] = [
   testSupport(
     "TestReplicas",
     uses: "Raft", "ClusterProtocol", "CommitLog", "LogState", "Maintenance", "Replication",
-    "Coordinators", "SimulatedDisk"),
+    "GroupCoordinator", "ReplicaSetup", "SimulatedDisk"),
   testSupport(
     "FuzzTargets",
     uses: "Protobuf", "TextFormats", "GRPCWire", "AccessControl", "JSON", "ProtobufJSON", "Terms",
@@ -256,8 +318,9 @@ let tests: [Target] = [
     "KafkaRecords", "S3", "LogState", "Indexing"),
   testSupport(
     "LocalServer",
-    uses: "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Replication", "Coordinators",
-    "ReplicaAccess", "ReplicaRunner", "LogOperations", "Administration", "TestSupport",
+    uses: "Protobuf", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "LogState",
+    "Maintenance", "Replication", "ReplicaAccess", "ReplicaRunner", "LogOperations",
+    "Administration", "ReplicaSetup", "TestSupport",
     products: nio),
   .executableTarget(
     name: "scripted-worker", dependencies: ["DistlogClient"], path: "Tests/Support/ScriptedWorker",
@@ -296,19 +359,19 @@ let tests: [Target] = [
   test(
     "Unit/Features", "QueueTests",
     uses: "Protobuf", "Jobs", "Raft", "ClusterProtocol", "CommitLog", "LogState", "Replication",
-    "Coordinators", "SimulatedDisk", "TestSupport", "TestReplicas"),
+    "QueueCoordinator", "SimulatedDisk", "TestSupport", "TestReplicas"),
   test(
     "Unit/Features", "ConsumerGroupTests",
     uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog", "LogState", "Maintenance",
-    "Replication", "Coordinators", "SimulatedDisk", "TestReplicas"),
+    "Replication", "GroupCoordinator", "SimulatedDisk", "TestReplicas"),
   test(
     "Unit/Features", "KafkaGroupTests",
     uses: "Protobuf", "KafkaWire", "Raft", "ClusterProtocol", "CommitLog", "LogState",
-    "Replication", "Coordinators", "MixedConsumers", "TestReplicas"),
+    "Replication", "GroupCoordinator", "TransactionCoordinator", "MixedConsumers", "TestReplicas"),
   test(
     "Unit/Features", "TransactionTests",
     uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog", "LogState", "Replication",
-    "Coordinators", "SimulatedDisk", "TestReplicas"),
+    "GroupCoordinator", "TransactionCoordinator", "SimulatedDisk", "TestReplicas"),
   test(
     "Unit/Node", "NamedLogTests",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "LogState", "Maintenance",
@@ -316,7 +379,8 @@ let tests: [Target] = [
   test(
     "Unit/Node", "DiskSpaceTests",
     uses: "Protobuf", "Raft", "DiskPlanner", "ClusterProtocol", "CommitLog", "LogState",
-    "Maintenance", "Replication", "Coordinators", "SimulatedDisk", "TestReplicas"),
+    "Maintenance", "Replication", "GroupCoordinator", "ErasureCoordinator", "UserCoordinator",
+    "SimulatedDisk", "TestReplicas"),
   test(
     "Unit/Node", "PackTests",
     uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog", "KafkaRecords", "LogState",
@@ -360,10 +424,14 @@ let tests: [Target] = [
     products: nio + logging + [.product(name: "NIOEmbedded", package: "swift-nio")]),
   test(
     "Unit/Node", "LogOperationsTests",
-    uses: "Protobuf", "Terms", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving",
-    "LogState", "Maintenance", "Replication", "Coordinators", "ReplicaAccess", "ReplicaRunner",
-    "LogOperations", "TestSupport", "LocalServer",
+    uses: "Protobuf", "Terms", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Replication",
+    "ReplicaAccess", "ReplicaRunner", "LogOperations", "TestSupport", "LocalServer",
     products: nio),
+  test(
+    "Unit/Features", "GroupOperationsTests",
+    uses: "Protobuf", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "LogState", "Replication",
+    "ReplicaAccess", "ReplicaRunner", "LogOperations", "GroupCoordinator", "GroupOperations",
+    "LocalServer", products: [nioCore]),
   test(
     "Unit/Node", "GRPCFrontendTests",
     uses: "Protobuf", "GRPCWire", "LogAPI", "RPC", "LogState", "Replication", "ReplicaRunner",
@@ -371,7 +439,8 @@ let tests: [Target] = [
   test(
     "Unit/Features", "KafkaFrontendTests",
     uses: "AccessControl", "KafkaWire", "CommitLog", "KafkaRecords", "RPC", "LogState",
-    "ReplicaRunner", "LogOperations", "AccessGate", "KafkaFrontend", "LocalServer",
+    "ReplicaRunner", "LogOperations", "AccessGate", "GroupOperations", "TransactionOperations",
+    "KafkaFrontend", "LocalServer",
     products: nio + logging),
   test("Unit/Node", "AccessGateTests", uses: "AccessControl", "LogAPI", "AccessGate"),
   test("Unit/Server", "SettingsTests", uses: "ReplicaRunner", "Settings"),
@@ -415,17 +484,19 @@ let package = Package(
     .package(url: "https://github.com/apple/swift-distributed-tracing", from: "1.7.3"),
     .package(url: "https://github.com/jpsim/Yams", from: "6.2.2"),
   ],
-  targets: core + io + client + node + simulation + programs + tests + fuzzing
+  targets: core + io + client + node + features + server + simulation + programs + tests + fuzzing
     + (hasCCodec ? codecTests : []),
   swiftLanguageModes: [.v6]
 )
 
 requireTopDown(package.targets)
+require(features, useOnly: usedFeatures)
 require("Raft", reachesNoneOf: ["Protobuf", "GRPCWire"], in: package.targets)
 for name in ["CommitLog", "DistlogClient"] {
   require(name, reachesNoneOf: ["CSnappy", "CLz4", "CZstd", "CCurl", "CRE2"], in: package.targets)
 }
-for name in ["Replication", "LogOperations"] {
+// `ReplicaSetup` uses all coordinators.
+for name in ["Replication", "LogOperations", "ReplicaSetup", "Bucket"] {
   require(
     name, reachesNoneOf: ["RPC", "HTTP1", "HTTP2", "TLS", "NIOPosix", "NIOHTTP1"],
     in: package.targets)
@@ -441,7 +512,8 @@ if let names = Context.environment["DISTLOG_BUILD_ONLY"] {
 // it, which does not pay for the tests' own code, nor for modules in which the tests spend little time.
 if Context.environment["DISTLOG_CI_BUILD"] != nil {
   let cold: Set<String> = [
-    "S3", "ClientProgram", "Settings", "Users", "APIDescription", "HTTPFrontend", "KafkaFrontend",
+    "S3", "ClientProgram", "Settings", "ReplicaSetup", "UserOperations", "APIDescription",
+    "HTTPFrontend", "KafkaFrontend",
     "Ports", "Administration", "Joining", "Agent", "distlogd", "distlog-client", "distlog-sim",
     "distlog-bench",
   ]
@@ -553,6 +625,23 @@ func requireTopDown(_ targets: [Target]) {
       precondition(listed.contains(name), "\(target.name) must not use \(name)")
     }
     listed.insert(target.name)
+  }
+}
+
+/// Stops the build when a feature uses one that `allowed` does not name for it. The core is listed above all features, so
+/// `requireTopDown` keeps it from using any.
+func require(_ features: [Target], useOnly allowed: [String: Set<String>]) {
+  func folder(of target: Target) -> String { target.path?.components(separatedBy: "/")[2] ?? "" }
+  for target in features {
+    let own: String = folder(of: target)
+    for case .byNameItem(let name, _) in target.dependencies {
+      guard let used = features.first(where: { $0.name == name }).map(folder), used != own else {
+        continue
+      }
+      precondition(
+        allowed[own]?.contains(used) == true,
+        "\(own) must not use \(used): \(target.name) -> \(name)")
+    }
   }
 }
 

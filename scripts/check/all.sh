@@ -35,7 +35,11 @@ cores_use_no_clock_or_chance() {
   finds_nothing -rnE '\.random\(|\.shuffled\(\)|\.randomElement\(\)|Clock\(\)|Task[ .{(]' Sources/Core
 }
 
-operations_use_no_status() { finds_nothing -rnwE 'Status|StatusCode|GRPCWire' Sources/Node/LogOperations Sources/Node/ReplicaAccess; }
+# The excluded files are the gRPC handlers of features, and one server's call to another.
+operations_use_no_status() {
+  finds_nothing -rnwE 'Status|StatusCode|GRPCWire' --exclude={GroupFeature,SlotReply,WorkQueueCall,ReplicaRunner+LastRestorePoint}.swift \
+    Sources/Node/LogOperations Sources/Node/ReplicaAccess Sources/Features/{Bucket,Erasure,Groups,Queues,Transactions}/*Operations
+}
 
 manifest_is_usable_by_others() { swift package dump-package | finds_nothing -n 'unsafeFlags'; }
 

@@ -1,16 +1,16 @@
 package import AccessControl
-import AccessTokens
+package import AccessTokens
 package import GRPCWire
 import Glibc
 package import LogAPI
 import Protobuf
-import Synchronization
+package import Synchronization
 package import TLS
 
 /// Finds out who a caller is and what it may do, for every port and protocol. Safe to use from any thread.
 package final class AccessGate: Sendable {
   /// The log whose rules decide about the cluster as a whole, and about the HTTP ports.
-  static let log = LogName.default
+  package static let log = LogName.default
 
   /// Certificate field that identifies a client.
   private let certificateName: PeerIdentity.SubjectSource
@@ -23,12 +23,12 @@ package final class AccessGate: Sendable {
   private let replaced = Atomic<Int>(0)
   private let postponesCertificates: Atomic<Bool> = .init(false)
   /// What `tokens` was made from, if its keys came from a URL.
-  let fetched = Mutex<[[UInt8]]>([])
+  package let fetched = Mutex<[[UInt8]]>([])
   package let keyDemand = KeyDemand()
   package let users: UserDirectory = .init()
   package let passwords: PasswordCheck
 
-  init(
+  package init(
     _ rules: Authorizer, tokens: TokenVerifier? = nil,
     certificateName: PeerIdentity.SubjectSource = .commonName
   ) {
@@ -43,7 +43,7 @@ package final class AccessGate: Sendable {
   package var generation: Int { replaced.load(ordering: .acquiring) }
 
   /// Replaces the rules of the file.
-  func replace(_ file: Authorizer) { changeRules { $0 = file.withStoredRules(of: $0) } }
+  package func replace(_ file: Authorizer) { changeRules { $0 = file.withStoredRules(of: $0) } }
 
   func changeRules(_ change: (inout Authorizer) -> Void) {
     rules.withLock { rules in
@@ -52,7 +52,7 @@ package final class AccessGate: Sendable {
     }
   }
 
-  func replace(_ tokens: TokenVerifier?) {
+  package func replace(_ tokens: TokenVerifier?) {
     self.tokens.withLock { $0 = tokens }
     replaced.add(1, ordering: .acquiringAndReleasing)
   }

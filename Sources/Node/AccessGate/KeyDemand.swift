@@ -19,7 +19,7 @@ package final class KeyDemand: Sendable {
   }
 
   /// - Parameter loaded: when the keys in force were asked for; nil if there are none yet.
-  func note(isRemote: Bool, loaded: ContinuousClock.Instant?) {
+  package func note(isRemote: Bool, loaded: ContinuousClock.Instant?) {
     state.withLock { $0 = (isRemote, loaded) }
   }
 

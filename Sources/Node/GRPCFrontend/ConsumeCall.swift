@@ -1,30 +1,30 @@
 import GRPCWire
 import LogAPI
-import LogOperations
-import NIOCore
-import Protobuf
-import RPC
+package import LogOperations
+package import NIOCore
+package import Protobuf
+package import RPC
 import Serving
 
 /// The request of a gRPC method that reads records.
-protocol ReadMessage: ProtobufMessage {
+package protocol ReadMessage: ProtobufMessage {
   func read(_ context: ReadContext, _ loop: GRPCLoop, _ call: ServerCall) throws(OperationError)
     -> any RunningRead
 }
 
 /// One call of a gRPC method that reads records. Decodes the request, and passes the call to a `ReadCall`.
-final class ConsumeCall<Request: ReadMessage>: ServerCallHandler, OpenCall {
+package final class ConsumeCall<Request: ReadMessage>: ServerCallHandler, OpenCall {
   private let loop: GRPCLoop
   private let call: ServerCall
   private var read: (any RunningRead)?
 
-  init(_ loop: GRPCLoop, _ call: ServerCall) {
+  package init(_ loop: GRPCLoop, _ call: ServerCall) {
     self.loop = loop
     self.call = call
     if call.shape == .serverStreaming { loop.operations.opened(self) }
   }
 
-  func receive(_ message: UnsafeRawBufferPointer, on call: ServerCall) {
+  package func receive(_ message: UnsafeRawBufferPointer, on call: ServerCall) {
     defer { loop.operations.closed(self) }
     if let refusal = call.reserveMemory(forRequest: message) { return call.finish(refusal) }
     switch Request.decoded(message) {
@@ -52,18 +52,18 @@ final class ConsumeCall<Request: ReadMessage>: ServerCallHandler, OpenCall {
     return context
   }
 
-  func readyToSend(on call: ServerCall) { read?.readyToSend() }
+  package func readyToSend(on call: ServerCall) { read?.readyToSend() }
 
-  func ended(_ reason: CallEnd, on call: ServerCall) {
+  package func ended(_ reason: CallEnd, on call: ServerCall) {
     read.take()?.release()
     loop.operations.closed(self)
   }
 
   // MARK: Until the request arrives
 
-  func drain() { refuse(.stopping) }
+  package func drain() { refuse(.stopping) }
 
-  func check(_ now: NIODeadline) {
+  package func check(_ now: NIODeadline) {
     if let refusal = loop.core.memberRefusal { refuse(refusal) }
   }
 

@@ -1,10 +1,10 @@
 import LogAPI
-import LogOperations
+package import LogOperations
 import RPC
 
 /// What the gRPC calls of one event loop share. Confined to that event loop.
-final class GRPCLoop: @unchecked Sendable {
-  let operations: ServiceLoop
+package final class GRPCLoop: @unchecked Sendable {
+  package let operations: ServiceLoop
   let core: LogServiceCore
   let appender: Appender
   let timers: CallTimers

@@ -7,15 +7,25 @@ package import RPC
 import ReplicaAccess
 import Synchronization
 
+/// A feature with methods that stream or wait, and therefore stay on the event loop.
+package protocol GRPCFeature: ServerFeature {
+  /// Nil for all other methods. The call has been admitted.
+  func handler(of method: LogMethod, _ call: ServerCall, on service: GRPCService) -> (
+    any ServerCallHandler
+  )?
+}
+
 /// The methods of the package log.v1 on one event loop, for gRPC and Connect. Admits each call as its row says. Records and
 /// waits have handlers on the event loop, and all other calls go to the `MethodDispatcher`.
 package final class GRPCService: Sendable {
-  private let core: LogServiceCore
-  private let loop: GRPCLoop
+  package let core: LogServiceCore
+  package let loop: GRPCLoop
+  private let features: [any GRPCFeature]
   private let rules: SubjectRules
 
   private init(_ operations: ServiceLoop, _ rules: SubjectRules) {
     (core, loop, self.rules) = (operations.core, GRPCLoop(operations), rules)
+    features = core.features.compactMap { $0 as? any GRPCFeature }
   }
 
   /// Makes the gRPC services at the first call after the log service has begun to exist.
@@ -86,9 +96,6 @@ package final class GRPCService: Sendable {
     case .produceAll: return ProduceAllCall(loop, call)
     case .produceStream: return ProduceStreamCall(loop, call)
     case .consume, .consumeStream: return ConsumeCall<ConsumeRequest>(loop, call)
-    case .readGroup: return ConsumeCall<ReadGroupRequest>(loop, call)
-    case .workQueue: return WorkQueueCall(requester(call, changes: true), on: loop.operations)
-    case .heartbeatGroup: return heartbeat(by: requester(call, changes: false))
     case .getServers:
       return UnaryCall { [core, hosts = call.connection.externalHosts] in
         core.servers($0).map { $0.naming(hosts) }.mapError { Status($0) }
@@ -105,7 +112,11 @@ package final class GRPCService: Sendable {
     case .getLatest: return getLatest(loop)
     case .backup: return BackupCall(loop, call)
     case .checksum: return ChecksumCall(core)
-    default: return dispatch(method, call)
+    default:
+      for feature in features {
+        if let handler = feature.handler(of: method, call, on: self) { return handler }
+      }
+      return dispatch(method, call)
     }
   }
 
@@ -124,7 +135,7 @@ package final class GRPCService: Sendable {
   }
 
   /// Other calls end with their token or password. A change goes on, as it may be stored already, so it checks them with each right.
-  private func requester(_ call: ServerCall, changes: Bool) -> Requester {
+  package func requester(_ call: ServerCall, changes: Bool) -> Requester {
     let isValid = changes ? call.authorization?.laterCheck(of: LogMethod.whoAmI.path) : nil
     return Requester(
       call.subject, at: call.connection.remoteAddress, mayForward: call.mayForward,
@@ -149,24 +160,6 @@ package final class GRPCService: Sendable {
     // So that an open read ends when its caller loses the right on the log.
     handler.object = { (try? LogMethod.name(in: $0).get()).flatMap(method.log(named:)) }
     return handler
-  }
-
-  private func heartbeat(by caller: Requester) -> any ServerCallHandler {
-    AsyncCall(
-      nil,
-      ending: { [groups = core.groups] (request: [UInt8]) async -> AsyncCall.Ending in
-        do throws(OperationError) {
-          let pending: PendingAssignment = try await groups.heartbeat(request, by: caller)
-          return { call in
-            call.waitsOnPurpose = pending.request.waitMs > 0
-            return pending.deliver(on: call.eventLoop) {
-              call.finish(with: $0.mapError { Status($0) })
-            }
-          }
-        } catch {
-          return AsyncCall.ending(with: .failure(Status(error)))
-        }
-      })
   }
 
   private func getLatest(_ loop: GRPCLoop) -> any ServerCallHandler {

@@ -1,10 +1,10 @@
-import GRPCWire
-import LogOperations
+package import GRPCWire
+package import LogOperations
 import NIOCore
-import RPC
+package import RPC
 
 /// Encodes what a source delivers as the responses of one gRPC method.
-protocol ReadReply {
+package protocol ReadReply {
   associatedtype Source: ReadSource
 
   /// When a client that takes heartbeats gets its first position.
@@ -22,22 +22,22 @@ protocol ReadReply {
 }
 
 extension ReadReply {
-  var endsWhileReading: Bool { true }
-  func waitsWithPosition(_ source: Source) -> Bool { false }
+  package var endsWhileReading: Bool { true }
+  package func waitsWithPosition(_ source: Source) -> Bool { false }
 
-  func stalled(_ source: Source, after limit: Duration) -> Status {
+  package func stalled(_ source: Source, after limit: Duration) -> Status {
     Status(
       reason: .consumerStalled, "the client read nothing for \(limit): resume at the last position")
   }
 }
 
 /// After a lost connection, a start such as "earliest" could mean a later place. So a client learns early what it means.
-enum FirstPosition {
+package enum FirstPosition {
   case atStart, beforeWaiting, withHeartbeat
 }
 
 /// A `ReadCall` of any source.
-protocol RunningRead: AnyObject {
+package protocol RunningRead: AnyObject {
   func begin()
   func readyToSend()
   @discardableResult func release() -> Bool
@@ -47,7 +47,7 @@ protocol RunningRead: AnyObject {
 ///
 /// The next batch is read only when at least half of the previous message was sent. So a consumer that does not read
 /// occupies the memory of about one message and does not slow down others.
-final class ReadCall<Reply: ReadReply>: RunningRead {
+package final class ReadCall<Reply: ReadReply>: RunningRead {
   private let session: ReadSession<Reply.Source>
   private let reply: Reply
   private let loop: GRPCLoop
@@ -70,7 +70,7 @@ final class ReadCall<Reply: ReadReply>: RunningRead {
   /// - Parameter idleMs: after this time without a record, a stream sends a heartbeat and a unary call ends. With 0, a stream
   ///   has no heartbeats and a unary call does not wait.
   /// - Parameter takesEmptyHeartbeats: whether the client skips empty messages, which it gets while there is no position yet.
-  init(
+  package init(
     _ source: Reply.Source, _ reply: Reply, idleMs: UInt32, takesEmptyHeartbeats: Bool = false,
     _ loop: GRPCLoop, _ call: ServerCall
   ) {
@@ -82,7 +82,7 @@ final class ReadCall<Reply: ReadReply>: RunningRead {
     mayWait = isStream || idleMs > 0
   }
 
-  func begin() {
+  package func begin() {
     if mayWait { session.stayOpen() }
     if idleMs > 0 { isStream ? startHeartbeats() : limitWait() }
     session.open { [self] event in
@@ -125,7 +125,7 @@ final class ReadCall<Reply: ReadReply>: RunningRead {
 
   // MARK: - Sending
 
-  func readyToSend() {
+  package func readyToSend() {
     backpressure.clientHasRead()
     pump()
   }
@@ -198,7 +198,7 @@ final class ReadCall<Reply: ReadReply>: RunningRead {
   }
 
   /// Stops all timers and reads of the call. Returns false if the call had already ended.
-  func release() -> Bool {
+  package func release() -> Bool {
     if isOver { return false }
     isOver = true
     session.close()

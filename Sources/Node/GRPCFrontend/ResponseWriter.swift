@@ -2,19 +2,19 @@ import Protobuf
 
 /// Writes the numbers and bytes of a protobuf message directly into a call's output buffer, for responses to Produce
 /// and Consume. The buffer must have at least 12 bytes per number.
-struct ResponseWriter {
+package struct ResponseWriter {
   private let base: UnsafeMutableRawPointer
   private let end: UnsafeMutableRawPointer
   private var place: UnsafeMutableRawPointer
 
-  init(_ buffer: UnsafeMutableRawBufferPointer) {
+  package init(_ buffer: UnsafeMutableRawBufferPointer) {
     guard let start = buffer.baseAddress else {
       preconditionFailure("the response buffer is empty")
     }
     (base, end, place) = (start, start + buffer.count, start)
   }
 
-  var count: Int { place - base }
+  package var count: Int { place - base }
 
   /// Writes a number. Omits the field if it is 0, as proto3 does.
   @inline(__always)
@@ -26,7 +26,7 @@ struct ResponseWriter {
   }
 
   /// Begins a nested message of this size.
-  mutating func length(field: UInt64, _ bytes: Int) {
+  package mutating func length(field: UInt64, _ bytes: Int) {
     precondition(place + 12 <= end, "a response exceeds its buffer of \(end - base) bytes")
     place += Varint.write(field << 3 | 2, to: place)
     place += Varint.write(UInt64(bytes), to: place)
@@ -53,7 +53,7 @@ struct ResponseWriter {
     value.withUTF8 { bytes(field: field, UnsafeRawBufferPointer($0)) }
   }
 
-  mutating func bytes(_ bytes: UnsafeRawBufferPointer) {
+  package mutating func bytes(_ bytes: UnsafeRawBufferPointer) {
     guard let source = bytes.baseAddress else { return }
     precondition(end - place >= bytes.count, "a response exceeds its buffer")
     place.copyMemory(from: source, byteCount: bytes.count)

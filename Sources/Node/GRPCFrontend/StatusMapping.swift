@@ -40,7 +40,7 @@ extension Status {
 
 extension OperationError {
   /// For a refusal by access control, or by the limits of the connection.
-  init(_ status: Status) { self = .reported(ErrorReport(status)) }
+  package init(_ status: Status) { self = .reported(ErrorReport(status)) }
 }
 
 extension ServerCall {

@@ -4,8 +4,11 @@ import Synchronization
 
 /// Collects a server's alarms about matters outside the log. Safe to use from any thread.
 package final class OutsideAlarms: Sendable {
-  package enum Source: CaseIterable, Sendable {
-    case files, otherServers, seeds, groups, erasures, indexes, stop
+  package enum Source: Hashable, Comparable, Sendable {
+    case files, otherServers, seeds
+    /// By its place in the server's list.
+    case feature(Int)
+    case indexes, stop
   }
 
   private let runner: ReplicaRunner
@@ -16,7 +19,7 @@ package final class OutsideAlarms: Sendable {
   package func replace(_ source: Source, with new: [ServerAlarm]) {
     alarms.withLock { alarms in
       alarms[source] = new
-      runner.raise(Source.allCases.flatMap { alarms[$0] ?? [] })
+      runner.raise(alarms.sorted { $0.key < $1.key }.flatMap(\.value))
     }
   }
 }

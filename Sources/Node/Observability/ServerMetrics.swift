@@ -62,8 +62,6 @@ package final class ServerMetrics: Sendable {
       await writeCursors(runner, to: &text)
       await writeCompaction(runner, to: &text)
       await writeSlowServers(runner, to: &text)
-      writeTransactions(runner, to: &text)
-      await runner.bucket?.writeMetrics(to: &text)
       await writeRaft(runner, to: &text)
       runner.tracer?.writeMetrics(to: &text)
     }
@@ -144,34 +142,6 @@ package final class ServerMetrics: Sendable {
     text.write(
       "distlog_deletion_vector_bytes", .gauge, "Size of the deletion vectors of all logs.",
       runner.logs.named.vectorBytes)
-  }
-
-  /// Flink takes a new id for each checkpoint, so only a few old transactions get a time series.
-  private static let namedTransactions: (count: Int, seconds: UInt64) = (10, 60)
-
-  private func writeTransactions(_ runner: ReplicaRunner, to text: inout MetricsText) {
-    let all: [Transaction] = runner.logs.named.transactions.open.sorted {
-      $0.head.started < $1.head.started
-    }
-    let now: UInt64 = wallClock()
-    func age(_ transaction: Transaction) -> UInt64 {
-      (now - min(now, transaction.head.started)) / 1_000_000_000
-    }
-    let oldest: UInt64 = all.first.map(age) ?? 0
-    text.write(
-      "distlog_transactions_open", .gauge, "Open transactions of Kafka's producers.", all.count)
-    text.write(
-      "distlog_transaction_oldest_open_seconds", .gauge, "Age of the oldest of them.", oldest)
-    // A server that is cut off would name a transaction long after its end.
-    guard runner.isLeader, oldest >= Self.namedTransactions.seconds else { return }
-    text.begin(
-      "distlog_transaction_open_seconds", .gauge,
-      "Age of the oldest open transactions; reported by the leader only.")
-    for transaction in all.prefix(Self.namedTransactions.count)
-    where age(transaction) >= Self.namedTransactions.seconds {
-      text.add(
-        "distlog_transaction_open_seconds", [("transaction", transaction.id)], age(transaction))
-    }
   }
 
   /// Maximum number of cursors, or of named logs, with a value of their own: each is a time series in the monitoring system.

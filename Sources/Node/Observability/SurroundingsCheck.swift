@@ -1,12 +1,12 @@
 import ClusterProtocol
 import ReplicaAccess
 import LogAPI
-package import LogOperations
+import LogOperations
 package import ReplicaRunner
 import Synchronization
 
-/// Raises an alarm if the access rules differ between servers, only others have revocation lists, a record blocks a group, or
-/// a queue is at a limit. Checks at the start and every 10 s.
+/// Raises an alarm if the access rules differ between servers, or only others have revocation lists.
+/// Checks at the start and every 10 s.
 package struct SurroundingsCheck {
   /// The servers that differ from this one in some respect.
   private struct Difference {
@@ -27,19 +27,16 @@ package struct SurroundingsCheck {
   private let runner: ReplicaRunner
   private let alarms: OutsideAlarms
   private let rulesHash: @Sendable () -> UInt64
-  private let queues: @Sendable () async -> [QueueSummary]
   private var otherRules: Difference = .init()
   private var missingLists: Difference = .init()
 
   /// - Parameter rulesHash: returns the hash of the access rules in force.
   package init(
-    _ runner: ReplicaRunner, _ alarms: OutsideAlarms, rulesHash: @escaping @Sendable () -> UInt64,
-    queues: @escaping @Sendable () async -> [QueueSummary]
+    _ runner: ReplicaRunner, _ alarms: OutsideAlarms, rulesHash: @escaping @Sendable () -> UInt64
   ) {
     self.runner = runner
     self.alarms = alarms
     self.rulesHash = rulesHash
-    self.queues = queues
   }
 
   /// Runs until its task is cancelled.
@@ -48,8 +45,6 @@ package struct SurroundingsCheck {
       let hash = rulesHash()
       if runner.rulesHash.exchange(hash, ordering: .relaxed) != hash { otherRules = Difference() }
       alarms.replace(.otherServers, with: await compareWithOthers(rules: hash))
-      let ofGroups: [ServerAlarm] = runner.isLeader ? GroupHealth.alarms(runner.logs) : []
-      alarms.replace(.groups, with: await ofGroups + QueueHealth.alarms(queues()))
       try? await Task.sleep(for: Self.interval)
     }
   }

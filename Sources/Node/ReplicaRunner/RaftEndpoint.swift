@@ -180,10 +180,6 @@ package final class RaftEndpoint: Sendable {
     switch call.method {
     case ReplicaRunner.repeatDeletionsMethod: return runner.repeatDeletions(call.request)
     case ReplicaRunner.testEntryMethod: return await runner.appendTestEntryForOtherServer()
-    case BucketRunner.saveMethod: return await runner.saveForOtherServer()
-    case BucketRunner.suspectMethod:
-      runner.bucket?.suspect(String(decoding: call.request, as: UTF8.self))
-      return .success(ForwardedResponse([]))
     default: return await services.run(call).map { ForwardedResponse($0) }
     }
   }

@@ -1,12 +1,12 @@
 import ClusterProtocol
-import CommitLog
+package import CommitLog
 import GRPCWire
 import Maintenance
 import Replication
 import LogState
 import NIOCore
 import Protobuf
-import Raft
+package import Raft
 import Synchronization
 
 /// Packing: `maintenanceThread` writes the packs, and reads their records for other servers.
@@ -61,7 +61,7 @@ extension ReplicaRunner {
   }
 
   /// Asks another server for the live records of these entries.
-  func pieces(_ indexes: ClosedRange<UInt64>, of node: NodeID) async -> Pieces? {
+  package func pieces(_ indexes: ClosedRange<UInt64>, of node: NodeID) async -> Pieces? {
     await askForPieces(indexes, of: node)?.pieces(of: indexes)
   }
 

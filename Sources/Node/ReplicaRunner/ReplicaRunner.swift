@@ -1,4 +1,3 @@
-package import Bucket
 package import ClusterProtocol
 package import ReplicaAccess
 import LogState
@@ -30,8 +29,8 @@ package final class ReplicaRunner: @unchecked Sendable {
     package var onAccessChange: @Sendable () -> Void = {}
     /// Nil if tracing is off.
     package var tracer: Tracer?
-    /// The store is that of the replica's log.
-    package var bucket: (store: MeteredStore, uploads: UploadOptions)?
+    /// Nil without a bucket.
+    package var makeBucket: BucketWork.Maker?
 
     package init() {}
   }
@@ -42,9 +41,9 @@ package final class ReplicaRunner: @unchecked Sendable {
   package let log: CommitLog
   package let eventLoop: any EventLoop
   let settings: Settings
-  let replica: Replica<LinuxDisk>
+  package let replica: Replica<LinuxDisk>
   let writeTracer: WriteTracer?
-  let notice: @Sendable (RaftEvent) -> Void
+  package let notice: @Sendable (RaftEvent) -> Void
   /// Called after a commit has changed the logs with these ids; nil: any may have changed.
   private(set) var onLogsChange: @Sendable ([UInt64]?) -> Void = { _ in }
   /// Called after each commit, when `committedEnd` has its new value.
@@ -69,7 +68,7 @@ package final class ReplicaRunner: @unchecked Sendable {
   /// Nil until this server first compacts a log.
   var compactionThread: DiskThread?
   /// Nil without a bucket.
-  package let bucket: BucketRunner?
+  package let bucket: (any BucketWork)?
 
   /// How callbacks reach the runner between `start` and `stop`. A weak reference would slow down all its reference counting.
   final class Running: @unchecked Sendable { fileprivate(set) var runner: ReplicaRunner? }
@@ -127,13 +126,9 @@ package final class ReplicaRunner: @unchecked Sendable {
     timer = DeadlineTimer(on: eventLoop)
     afterPoll = AfterPoll(eventLoop)
     self.notice = notice
-    if let (store, uploads) = settings.bucket {
-      bucket = BucketRunner(replica, store, uploads, on: eventLoop) { [links] node in
-        guard node != replica.id else { return settings.address }
-        return links.isConnected(node) ? links[node].map { "\($0.address)" } : nil
-      }
-    } else {
-      bucket = nil
+    bucket = settings.makeBucket?(replica, eventLoop) { [links] node in
+      guard node != replica.id else { return settings.address }
+      return links.isConnected(node) ? links[node].map { "\($0.address)" } : nil
     }
   }
 
@@ -343,7 +338,7 @@ package final class ReplicaRunner: @unchecked Sendable {
   // MARK: Steps
 
   /// Passes an event to the replica and carries out the resulting effects.
-  func step(_ body: (Instant) -> [ReplicaEffect]) {
+  package func step(_ body: (Instant) -> [ReplicaEffect]) {
     guard !isStopping else { return }
     carryOut(body(Self.now()))
     writeTracer?.endReplications(replica.core)
@@ -401,7 +396,7 @@ package final class ReplicaRunner: @unchecked Sendable {
   /// Cheaper to copy than to build, which looks up generic types.
   private static let blankStatus = RaftStatus()
 
-  func publish() {
+  package func publish() {
     var now = Self.blankStatus
     now.role = replica.core.role
     now.term = replica.core.hard.term

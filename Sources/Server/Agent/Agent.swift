@@ -1,8 +1,10 @@
 import AccessGate
 import Administration
 import Bucket
+import BucketOperations
 import ClusterProtocol
 import CommitLog
+import ErasureOperations
 import Foundation
 import GRPCFrontend
 import GRPCWire
@@ -24,7 +26,8 @@ import RPC
 import S3
 package import Settings
 import Synchronization
-import Users
+import TLS
+import UserOperations
 
 /// A running server. Starts its components in order, and stops them in reverse order.
 package final class Agent: Sendable {
@@ -64,8 +67,10 @@ package final class Agent: Sendable {
     return HTTPFrontend(
       gate, slot, readiness, metrics.http, RequestLog(logger, slow: slow),
       origins: configuration.httpOrigins, hosts: configuration.httpHosts,
-      plaintext: configuration.plaintext,
-      methods: MethodService(configuration) { [weak ports] in ports?.rpc }
+      plaintext: configuration.plaintext.map { ($0.httpHosts, $0.notice) },
+      methods: MethodService(
+        configuration.httpMethods, needsCertificate: configuration.rpcClientAuth != .optional
+      ) { [weak ports] in ports?.rpc }
     ) {
       [weak self] in await self?.metricsText() ?? ""
     }
@@ -189,7 +194,9 @@ package final class Agent: Sendable {
     }
     settings.onAccessChange = access.changed
     settings.tracer = ports.tracer
-    settings.bucket = bucket
+    if let (store, uploads) = bucket {
+      settings.makeBucket = { BucketRunner($0, store, uploads, on: $1, addressOf: $2) }
+    }
     let runner = ReplicaRunner(
       replica, settings: settings, diskThread: disk, eventLoop: eventLoops[0]
     ) { reporter.report($0) }
@@ -212,7 +219,7 @@ package final class Agent: Sendable {
       $0.keepingMembership = Task { await membership.keep() }
     }
     stopProgress.waits(for: "the keys for access tokens")
-    await watchFiles(with: reloader, alarms, runner)
+    await watchFiles(with: reloader, alarms, runner, service.core)
   }
 
   /// Makes no request, so a server starts while the store is down.
@@ -240,15 +247,11 @@ package final class Agent: Sendable {
 
   private func metricsText() async -> String {
     let (runner, service) = running.withLock { ($0.runner, $0.service) }
-    let groups = await service?.core.groups.summaries(limit: GroupHealth.maxSeries) ?? []
-    let rest = await service?.core.groups.total(after: GroupHealth.maxSeries).map { [$0] } ?? []
-    let missed: [String: UInt64] =
-      service?.core.groups.missedRecords(ofFirst: GroupHealth.maxSeries) ?? [:]
-    let queues: String = await QueueHealth.metrics(
-      service?.core.queues.summaries() ?? [])
-    return await metrics.text(ports.rpc, runner, version: configuration.version)
-      + ports.kafkaMetrics + queues
-      + GroupHealth.metrics(groups + rest, missed: missed, at: wallClock())
+    var text: String =
+      await metrics.text(ports.rpc, runner, version: configuration.version) + ports.kafkaMetrics
+    guard let core = service?.core else { return text }
+    for feature in core.features { text += await feature.metrics(of: core) }
+    return text
   }
 
   /// Gives the readers' cache a share of the memory budget, which it returns when it is idle.
@@ -282,19 +285,18 @@ package final class Agent: Sendable {
     let administrator = ClusterAdministrator(
       runner, about, started: wallClock(), limits: configuration.limits,
       dataFolder: configuration.dataFolder)
-    var router = MethodRouter()
-    router.addKafkaGroups(mayConfigure: gate.mayConfigure)
-    router.addUsers(gate)
-    router.addAccessRevision(runner)
+    let limitReports: LimitReports = LimitReports { [logger] limit, subject in
+      logger.info(
+        "a client has reached a limit", metadata: ["limit": "\(limit)", "subject": "\(subject)"])
+    }
     let core = LogServiceCore(
-      runner, limits: limits, about: about, cluster: administrator, router: router,
-      coldReads: coldReads, scans: scans, clock: wallClock, onWrite: noteWrite,
-      onLimit: { [logger] limit, subject in
-        logger.info(
-          "a client has reached a limit", metadata: ["limit": "\(limit)", "subject": "\(subject)"])
-      }, onChange: ChangeLog(logger: logger).write)
+      runner, limits: limits, about: about, cluster: administrator,
+      features: allFeatures(runner, gate, limitReports, logger), coldReads: coldReads, scans: scans,
+      clock: wallClock,
+      onWrite: noteWrite, limitReports: limitReports, onChange: ChangeLog(logger: logger).write)
     startEviction(runner.log.engine.cache, core.bucketThreads)
     let service = LogService(core, on: eventLoops)
+    running.withLock { $0.service = service }
     endpoint.introduce(by: runner.answer)
     endpoint.offer(
       RaftEndpoint.Services(
@@ -327,7 +329,6 @@ package final class Agent: Sendable {
       full.bytes(of: $0.total)
     }
     running.withLock {
-      $0.service = service
       $0.scrub = scrub
       $0.indexing = indexing
     }
@@ -356,23 +357,25 @@ package final class Agent: Sendable {
     return UInt64(status.st_mtim.tv_sec) * 1_000_000_000 + UInt64(status.st_mtim.tv_nsec)
   }
 
-  private func watchFiles(with reloader: Reloader, _ alarms: OutsideAlarms, _ runner: ReplicaRunner)
+  private func watchFiles(
+    with reloader: Reloader, _ alarms: OutsideAlarms, _ runner: ReplicaRunner,
+    _ core: LogServiceCore
+  )
     async
   {
     let split = SplitCheck(seeds: configuration.seeds, runner) { alarms.replace(.seeds, with: $0) }
-    let surroundings = Task { [gate, endpoint, slot, logger] in
-      async let seeds: Void = split.run(endpoint)
-      async let erasures: Void? = (try? slot.current.get())?.core.keepErasures(alarms, logger)
-      async let indexes: Void? = (try? slot.current.get())?.core.watchIndexes {
-        alarms.replace(.indexes, with: $0)
+    let surroundings = Task { [gate, endpoint] in
+      await withDiscardingTaskGroup { tasks in
+        tasks.addTask { await split.run(endpoint) }
+        tasks.addTask { await core.watchIndexes { alarms.replace(.indexes, with: $0) } }
+        for (place, feature) in core.features.enumerated() {
+          tasks.addTask {
+            await feature.run(on: core) { alarms.replace(.feature(place), with: $0) }
+          }
+        }
+        var check = SurroundingsCheck(runner, alarms) { gate.rulesHash }
+        await check.run()
       }
-      var check = SurroundingsCheck(runner, alarms) {
-        gate.rulesHash
-      } queues: {
-        await (try? slot.current.get())?.core.queues.summariesForAlarms() ?? []
-      }
-      await check.run()
-      _ = await (seeds, erasures, indexes)
     }
     running.withLock {
       $0.reloader = reloader

@@ -1,10 +1,10 @@
 import ClusterProtocol
 package import CommitLog
-import Coordinators
 import Maintenance
 package import ReplicaRunner
 import KafkaRecords
 import LogState
+import ReplicaSetup
 package import Replication
 package import Logging
 import Raft

@@ -1,5 +1,5 @@
 package import AccessGate
-import Coordinators
+import GroupCoordinator
 package import ReplicaRunner
 package import HTTP1
 import KafkaFrontend

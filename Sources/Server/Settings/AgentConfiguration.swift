@@ -1,4 +1,5 @@
-package import Coordinators
+package import AccessGate
+package import GroupCoordinator
 import LogAPI
 package import CommitLog
 internal import Foundation

@@ -1,5 +1,5 @@
 package import ClusterProtocol
-package import Coordinators
+package import GroupCoordinator
 import KafkaWire
 package import LogState
 import Raft

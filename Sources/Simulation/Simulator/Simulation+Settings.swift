@@ -1,7 +1,8 @@
 import CommitLog
-import Coordinators
+import GroupCoordinator
 import Maintenance
 import Raft
+import ReplicaSetup
 import Replication
 import SimulatedDisk
 

@@ -1,4 +1,3 @@
-import Coordinators
 import LogState
 import Maintenance
 import Raft

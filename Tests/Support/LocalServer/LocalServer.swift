@@ -1,10 +1,10 @@
 import Administration
 import ClusterProtocol
 package import CommitLog
-import Coordinators
 package import ReplicaAccess
 package import ReplicaRunner
 import LogAPI
+import ReplicaSetup
 import Replication
 package import LogOperations
 import NIOCore
@@ -25,7 +25,8 @@ package final class LocalServer<Group: ReplicaAccess>: Sendable {
   /// - Parameter makeGroup: returns what the operations use in place of the runner.
   package init(
     limits: ServiceLimits = .init(), options: CommitLog.Options = .init(),
-    clock: @escaping @Sendable () -> UInt64, group makeGroup: (ReplicaRunner) -> Group
+    clock: @escaping @Sendable () -> UInt64, features: (Group) -> [any ServerFeature] = { _ in [] },
+    group makeGroup: (ReplicaRunner) -> Group
   ) async throws {
     folder = try TemporaryFolder()
     let identity = LogIdentity(clusterID: .random(), storageID: .random(), logInstanceID: .random())
@@ -51,7 +52,7 @@ package final class LocalServer<Group: ReplicaAccess>: Sendable {
       group, limits: limits, about: about,
       cluster: ClusterAdministrator(
         runner, about, started: 0, limits: [], dataFolder: folder.file("data")),
-      coldReads: readers, scans: readers, clock: clock)
+      features: features(group), coldReads: readers, scans: readers, clock: clock)
     service = LogService(core, on: [threads.next()])
     runner.start(onCommit: service.committed, onLogsChange: service.logsChanged)
     await runner.wait(within: .seconds(60)) { $0.isReady }

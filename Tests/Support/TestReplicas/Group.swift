@@ -1,9 +1,10 @@
 package import ClusterProtocol
-import Coordinators
+import GroupCoordinator
 import LogState
 package import Raft
 package import CommitLog
 package import Maintenance
+import ReplicaSetup
 package import Replication
 package import SimulatedDisk
 import Synchronization

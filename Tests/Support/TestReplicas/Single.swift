@@ -1,9 +1,9 @@
 import ClusterProtocol
-import Coordinators
 package import LogState
 import Maintenance
 package import Raft
 package import CommitLog
+import ReplicaSetup
 package import Replication
 package import SimulatedDisk
 

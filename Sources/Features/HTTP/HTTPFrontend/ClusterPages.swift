@@ -4,7 +4,6 @@ import JSON
 import LogAPI
 import LogOperations
 import Protobuf
-import Settings
 
 /// The state of the cluster and of its logs as JSON, for the page /ui and for scripts.
 extension HTTPFrontend {

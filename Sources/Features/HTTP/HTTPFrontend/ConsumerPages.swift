@@ -1,4 +1,5 @@
 import AccessGate
+import GroupOperations
 import HTTP1
 import JSON
 import LogAPI

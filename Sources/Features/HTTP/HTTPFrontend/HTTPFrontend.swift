@@ -5,7 +5,6 @@ import LogAPI
 package import LogOperations
 import NIOCore
 package import Observability
-package import Settings
 
 /// The pages that a server offers over HTTP, and who may use them.
 package final class HTTPFrontend: Sendable {
@@ -13,7 +12,10 @@ package final class HTTPFrontend: Sendable {
 
   let gate: AccessGate
   let slot: LogServiceSlot
-  let plaintext: PlaintextSettings?
+  package typealias Plaintext = (httpHosts: [String]?, notice: String)
+
+  /// Set if a port listens beyond loopback without TLS. It has hosts if that is the HTTP port.
+  let plaintext: Plaintext?
   private let readiness: Readiness
   private let statistics: HTTPStatistics
   private let log: RequestLog
@@ -32,7 +34,7 @@ package final class HTTPFrontend: Sendable {
   package init(
     _ gate: AccessGate, _ slot: LogServiceSlot, _ readiness: Readiness,
     _ statistics: HTTPStatistics, _ log: RequestLog, origins: [String], hosts: [String],
-    plaintext: PlaintextSettings?, methods: MethodService,
+    plaintext: Plaintext?, methods: MethodService,
     metricsText: @escaping @Sendable () async -> String
   ) {
     self.gate = gate

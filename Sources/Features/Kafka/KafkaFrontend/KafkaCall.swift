@@ -1,6 +1,6 @@
 import AccessGate
-import Coordinators
 import GRPCWire
+import GroupCoordinator
 import KafkaWire
 import LogAPI
 import Replication

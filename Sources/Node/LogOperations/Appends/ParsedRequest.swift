@@ -1,5 +1,5 @@
 package import LogAPI
-import Protobuf
+package import Protobuf
 
 /// A produce request, parsed on the event loop if that is quick, and otherwise on another thread (`PreparedRequest`).
 /// It borrows all its memory, so that passing it on counts no references. It is passed `inout` where each request
@@ -15,7 +15,7 @@ package struct ParsedRequest {
   /// Size of the message.
   package let bytes: Int
   /// Why the message is no request. `view` is empty then.
-  var error: ProtobufError?
+  package var error: ProtobufError?
   /// Not `unowned(unsafe)`: with Swift 6.3, a nil in such a field makes an optional `ParsedRequest` read as nil.
   fileprivate var owner: Unmanaged<PreparedRequest>?
 

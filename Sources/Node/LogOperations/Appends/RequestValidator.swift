@@ -1,14 +1,14 @@
 import ClusterProtocol
 import CommitLog
 import LogAPI
-import Replication
+package import Replication
 import LogState
 import Protobuf
 import Raft
 
 /// Validates the records of all protocols before they are appended: an entry cannot be refused once it is in the log.
 package final class RequestValidator: Sendable {
-  let limits: ServiceLimits
+  package let limits: ServiceLimits
   /// Returns the current time in nanoseconds since 1970. Called only for records with a timestamp of their own.
   let clock: @Sendable () -> UInt64
 
@@ -27,7 +27,7 @@ package final class RequestValidator: Sendable {
   ///   - isAtomic: whether the request is one of an atomic append. It must have passed `check`.
   ///   - partitions: of the log, as far as this server knows. Used only with a partitioner.
   ///   - check: without one, a request with guards is refused.
-  func add(
+  package func add(
     _ parsed: inout ParsedRequest, log: String?, isAtomic: Bool = false, to batch: AppendBatch,
     for caller: any AppendCaller, check: WriteCheck? = nil,
     partitions: @autoclosure () -> Int32? = nil

@@ -40,7 +40,7 @@ package struct ChangeReports: Sendable {
   /// - Parameters:
   ///   - isDone: for results that can be refusals.
   ///   - operation: gets a requester for which nothing is reported again.
-  func run<Response>(
+  package func run<Response>(
     _ changes: [AdministrativeChange], by caller: Requester,
     isDone: (Response) -> Bool = { _ in true },
     _ operation: (Requester) async throws(OperationError) -> Response

@@ -10,10 +10,6 @@ extension MethodRouter {
     add(.removeServer, MethodCall.removeServer)
     add(.transferLeadership, MethodCall.transferLeadership)
     add(.finishUpgrade, MethodCall.finishUpgrade)
-    add(.verifyBucket, MethodCall.verifyBucket)
-    add(.takeOverBucket, MethodCall.takeOverBucket)
-    add(.saveBucket, MethodCall.saveBucket)
-    add(.discardRestorePoint, MethodCall.discardRestorePoint)
   }
 }
 
@@ -44,22 +40,6 @@ extension MethodCall {
   fileprivate func finishUpgrade(_: FinishUpgradeRequest) async throws(OperationError)
     -> StatusResponse
   { try await status(unless: core.cluster.finishUpgrade(rights)) }
-
-  fileprivate func verifyBucket(_ request: VerifyBucketRequest) async throws(OperationError)
-    -> VerifyBucketResponse
-  { try await core.cluster.verifyBucket(request) }
-
-  fileprivate func takeOverBucket(_: TakeOverBucketRequest) async throws(OperationError)
-    -> StatusResponse
-  { try await status(unless: core.cluster.takeOverBucket()) }
-
-  fileprivate func saveBucket(_: SaveBucketRequest) async throws(OperationError) -> StatusResponse {
-    try await status(unless: core.cluster.saveBucket())
-  }
-
-  fileprivate func discardRestorePoint(_ request: DiscardRestorePointRequest)
-    async throws(OperationError) -> StatusResponse
-  { try await status(unless: core.cluster.discardRestorePoint(request)) }
 
   private func status(unless refusal: OperationError?) async throws(OperationError)
     -> StatusResponse

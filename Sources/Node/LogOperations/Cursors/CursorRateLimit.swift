@@ -3,7 +3,7 @@ import Synchronization
 
 /// Limits the bytes that each client's changes of cursors add to the log, with a token bucket. They share the log with the
 /// records. A change waits here before it is queued, so it delays no other client, and its rights are checked afterwards.
-final class CursorRateLimit: Sendable {
+package final class CursorRateLimit: Sendable {
   /// 250 kB a second.
   private static let timePerByte = Duration.microseconds(4)
   /// Size of a bucket, as the time in which it fills.
@@ -23,12 +23,12 @@ final class CursorRateLimit: Sendable {
   private let reports: LimitReports
 
   /// - Parameter changes: what is limited, for operators.
-  init(of changes: String, _ reports: LimitReports) {
+  package init(of changes: String, _ reports: LimitReports) {
     (limit, self.reports) = ("250 kB a second of \(changes)", reports)
   }
 
   /// Returns when the client may make its next change, or the task is cancelled.
-  func wait(_ subject: String) async {
+  package func wait(_ subject: String) async {
     guard let fullAt = buckets.withLock({ $0[subject]?.fullAt }), fullAt - Self.burst > .now
     else { return }
     reports.note(limit, reachedBy: subject)
@@ -36,7 +36,7 @@ final class CursorRateLimit: Sendable {
   }
 
   /// Counts a change with `textBytes` of name and metadata. `entry` is the index of its entry, if that is known.
-  func count(_ subject: String, textBytes: Int, entry: UInt64?, times: Int = 1) {
+  package func count(_ subject: String, textBytes: Int, entry: UInt64?, times: Int = 1) {
     let now = ContinuousClock.now
     buckets.withLock { buckets in
       let before = buckets[subject]

@@ -1,8 +1,8 @@
-import ClusterProtocol
+package import ClusterProtocol
 import CommitLog
 import ReplicaAccess
 package import LogAPI
-import LogState
+package import LogState
 
 /// A row in a list of logs. For a topic, offsets, size and lag are the sums of its partitions.
 package struct LogSummary: Sendable {
@@ -13,20 +13,20 @@ package struct LogSummary: Sendable {
 }
 
 /// What a list shows as one: a log, or all partitions of a topic.
-struct ListedLog {
-  typealias Consumers = (groups: KafkaGroupTable, cursors: CursorTable)
+package struct ListedLog {
+  package typealias Consumers = (groups: KafkaGroupTable, cursors: CursorTable)
 
-  var name: String
+  package var name: String
   private(set) var records: UInt64
   private let first: LogHandle
   private var others: [LogHandle] = []
   /// The topic's partitions, if one that was added later has deleted records. A consumer may have lost those without a cursor.
   private var grown: [NamedLog] = []
 
-  init(_ log: LogHandle) { (name, records, first) = (log.name, log.recordCount(), log) }
+  package init(_ log: LogHandle) { (name, records, first) = (log.name, log.recordCount(), log) }
 
   /// The topic that `log` is a partition of.
-  init(topicOf log: LogHandle, in core: LogServiceCore) {
+  package init(topicOf log: LogHandle, in core: LogServiceCore) {
     guard log.partitions > 1, case let table = core.runner.logs.named,
       let named = table[id: log.id],
       case let all = table.partitions(of: named), let head = all.first
@@ -42,8 +42,8 @@ struct ListedLog {
     }
   }
 
-  var logs: [LogHandle] { [first] + others }
-  var partitions: Int { 1 + others.count }
+  package var logs: [LogHandle] { [first] + others }
+  package var partitions: Int { 1 + others.count }
 
   /// The size, and the time of the last write. May wait for the disk.
   func storage(_ attempt: ReaderThread.Attempt) -> (bytes: UInt64, written: UInt64) {
@@ -77,7 +77,7 @@ struct ListedLog {
   }
 
   /// The cursors by name, each with the number of partitions that have it. The other partitions count as unread.
-  func cursors(
+  package func cursors(
     _ prefix: String, limit: Int, in consumers: Consumers, where isWanted: (CursorState) -> Bool
   )
     -> [(sum: CursorInfo, begun: Int)]

@@ -129,7 +129,7 @@ extension LogConfig {
 extension LogServiceCore {
   /// Whether an update may set `wasSet` in the settings of a log or group. From then on, a creation "if it does not exist"
   /// accepts other values: otherwise an operator's change would keep every instance of an application from starting.
-  var recordsUpdates: Bool { runner.logs.featureLevel >= FeatureLevel.version21 }
+  package var recordsUpdates: Bool { runner.logs.featureLevel >= FeatureLevel.version21 }
 
   fileprivate func describe(
     _ name: String, after action: LogRequest.Action, by rights: CallRights

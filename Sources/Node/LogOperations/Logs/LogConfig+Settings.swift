@@ -1,4 +1,4 @@
-import ClusterProtocol
+package import ClusterProtocol
 import LogAPI
 import Replication
 import Protobuf
@@ -14,7 +14,7 @@ extension LogConfig {
 
   /// The settings that a request to create or update a log asks for.
   /// - Parameter now: nanoseconds since 1970.
-  func settings(isNew: Bool, now: UInt64) throws(OperationError) -> LogSettings {
+  package func settings(isNew: Bool, now: UInt64) throws(OperationError) -> LogSettings {
     var settings = LogSettings()
     for setting in LogSetting.all {
       settings[keyPath: setting.stored.property] = try checked(setting)

@@ -32,7 +32,7 @@ package struct LogHandle: Sendable {
   }
 
   /// The log as of `state`; nil if it does not exist there.
-  init?(id: UInt64, asOf state: CommittedLogs, in group: any ReplicaAccess) {
+  package init?(id: UInt64, asOf state: CommittedLogs, in group: any ReplicaAccess) {
     let named = state.named[id: id]
     guard id == 0 || named != nil else { return nil }
     self.init(named, in: group)
@@ -97,7 +97,7 @@ package struct LogHandle: Sendable {
   }
 
   /// The number of records from `offset` on, open ones too.
-  func recordCount(from offset: UInt64 = 0) -> UInt64 {
+  package func recordCount(from offset: UInt64 = 0) -> UInt64 {
     removed.keptCount(in: offsets.clamped(to: offset..<UInt64.max))
   }
 
@@ -113,7 +113,7 @@ package struct LogHandle: Sendable {
 
   /// The first record at or after `time`, in nanoseconds since 1970. If there is none, the end of `offsets` without a
   /// timestamp. A deleted record can make the result an earlier one. May wait for the disk.
-  func offset(at time: UInt64, reach: Reach) throws(CommitLogError) -> (
+  package func offset(at time: UInt64, reach: Reach) throws(CommitLogError) -> (
     offset: UInt64, timestamp: UInt64?
   ) {
     let found = try LogReader(log: group.log, reach: reach).offset(at: time, of: parts, in: offsets)
@@ -121,7 +121,7 @@ package struct LogHandle: Sendable {
   }
 
   /// The first record in the entry `index` or a later one, and its entry; nil if there is none. May wait for the disk.
-  func first(fromEntry index: UInt64, reach: Reach) throws(CommitLogError) -> (
+  package func first(fromEntry index: UInt64, reach: Reach) throws(CommitLogError) -> (
     offset: UInt64, entry: UInt64
   )? {
     try LogReader(log: group.log, reach: reach).first(of: parts, in: offsets, fromEntry: index)
@@ -181,7 +181,9 @@ extension LogServiceCore {
   }
 
   /// The first `limit` logs after the name `after` that start with `prefix` and that `permits` accepts, by name.
-  func logs(_ prefix: String, after: String, limit: Int, permits: (String) -> Bool) -> [LogHandle] {
+  package func logs(_ prefix: String, after: String, limit: Int, permits: (String) -> Bool)
+    -> [LogHandle]
+  {
     var found: [LogHandle] = []
     runner.logs.named.forEach(prefix, after: after) { log in
       if permits(log.name) { found.append(LogHandle(log, in: runner)) }

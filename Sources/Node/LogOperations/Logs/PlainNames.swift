@@ -17,7 +17,7 @@ extension LogServiceCore {
   }
 
   /// The same check for a command. Any server runs it first, and the leader reports a missing log.
-  func requirePartition(named name: String, or alternative: String? = nil)
+  package func requirePartition(named name: String, or alternative: String? = nil)
     async throws(OperationError)
   {
     guard LogName.isPlain(name), !LogName.isDefault(name) else { return }
@@ -29,12 +29,14 @@ extension LogServiceCore {
   }
 
   /// `LogHandle.explicitName`; a deleted log keeps its name.
-  func explicitName(of name: String) -> String { (try? log(named: name).explicitName) ?? name }
+  package func explicitName(of name: String) -> String {
+    (try? log(named: name).explicitName) ?? name
+  }
 }
 
 extension LogHandle {
   /// The name by which a client can use its offsets.
-  var explicitName: String { LogName.explicit(name, among: partitions) }
+  package var explicitName: String { LogName.explicit(name, among: partitions) }
 
   func partitionNeeded(or alternative: String?) -> OperationError {
     .reported(.partitionNeeded(name, among: partitions, or: alternative))

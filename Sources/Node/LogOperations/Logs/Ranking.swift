@@ -1,10 +1,12 @@
-package import LogAPI
+import LogAPI
 
 /// A page of a sorted list.
 package struct Ranking<Item: Sendable>: Sendable {
   package let items: [Item]
   /// The length of the whole list.
   package let total: Int
+
+  package init(items: [Item], total: Int) { (self.items, self.total) = (items, total) }
 }
 
 /// An order of logs. Equal ones are in the order of their names.
@@ -19,34 +21,6 @@ package struct LogOrder: Sendable {
   package init(_ key: Key, isDescending: Bool) {
     self.key = key
     self.isDescending = isDescending
-  }
-}
-
-/// Something that reads logs, and whose position the cluster stores.
-package enum ConsumerSummary: Sendable {
-  /// Only a group of Kafka clients has `unread`.
-  case group(GroupInfo, unread: UnreadTotal?)
-  /// The sum of a name's cursors in `partitions` logs, of which `begun` have one.
-  case cursor(CursorInfo, partitions: Int, begun: Int)
-
-  /// Higher for a consumer that needs attention sooner.
-  fileprivate var urgency: (trouble: Int, lag: UInt64, lost: UInt64) {
-    switch self {
-    case .group(let group, let unread):
-      let isStuck: Bool = group.blockedSlots > 0 || group.isolatedSlots > 0 || group.failing
-      let awaitsOperator: Bool = group.deadLettersWaiting > 0 || group.paused
-      return (isStuck ? 2 : awaitsOperator ? 1 : 0, unread?.records ?? group.lag, group.lost)
-    case .cursor(let cursor, _, _): return (0, cursor.lag, cursor.lost)
-    }
-  }
-}
-
-extension Ranking where Item == ConsumerSummary {
-  /// Groups in trouble first, then by lag. Equal ones keep their order.
-  init(_ all: [ConsumerSummary], places: Range<Int>) {
-    let urgencies = all.map(\.urgency)
-    let sorted = all.indices.sorted { urgencies[$0] > urgencies[$1] }
-    self.init(items: sorted[places.clamped(to: all.indices)].map { all[$0] }, total: all.count)
   }
 }
 

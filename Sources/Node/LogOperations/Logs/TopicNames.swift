@@ -25,7 +25,7 @@ extension LogName {
 
   /// Whether the field of a produce request ends with `queueSuffix`.
   @inline(__always)
-  static func needsQueue(_ log: UnsafeRawBufferPointer) -> Bool {
+  package static func needsQueue(_ log: UnsafeRawBufferPointer) -> Bool {
     log.count >= 6 && log[log.count - 6] == UInt8(ascii: "@")
       && log.suffix(6).elementsEqual(queueSuffix.utf8)
   }
@@ -66,12 +66,16 @@ extension LogName {
 }
 
 /// The logs of requests that are appended together. No partition may get the records of two.
-struct DistinctLogs {
+package struct DistinctLogs {
   private var logs: Set<String> = []
   /// Whether a topic's request has a partitioner.
   private var isRouted: [String: Bool] = [:]
 
-  mutating func add(_ log: String, _ partitioner: KeyPartitioner, field: @autoclosure () -> String)
+  package init() {}
+
+  package mutating func add(
+    _ log: String, _ partitioner: KeyPartitioner, field: @autoclosure () -> String
+  )
     throws(OperationError)
   {
     let routes: Bool = partitioner != .unspecified

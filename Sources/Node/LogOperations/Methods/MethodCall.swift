@@ -1,34 +1,34 @@
-import LogAPI
-import Protobuf
-import ReplicaAccess
+package import LogAPI
+package import Protobuf
+package import ReplicaAccess
 
 /// One call of a method, whose caller has the rights that its row names.
 package struct MethodCall: Sendable {
   package let core: LogServiceCore
   package let caller: Requester
   /// Checks those rights again, as when a queued command starts.
-  let rights: CallRights
+  package let rights: CallRights
   /// Of the object. Empty for the cluster, and for several objects.
-  let name: String
-  let request: [UInt8]
+  package let name: String
+  package let request: [UInt8]
 
   /// On a follower, throws the error after which the dispatcher forwards the call.
-  func requireLeader() throws(OperationError) {
+  package func requireLeader() throws(OperationError) {
     guard core.runner.isLeader else { throw OperationError(core.runner.changeRefusal) }
   }
 }
 
 /// A value that is made for one call, and whose functions are handlers.
-protocol MethodTarget: SendableMetatype {
+package protocol MethodTarget: SendableMetatype {
   init(_ call: MethodCall) async throws(OperationError)
 }
 
 extension MethodCall: MethodTarget {
-  init(_ call: MethodCall) { self = call }
+  package init(_ call: MethodCall) { self = call }
 }
 
 /// A request whose fields decide which rights it needs, or what the server logs of it.
-protocol DetailedRequest: ProtobufMessage {
+package protocol DetailedRequest: ProtobufMessage {
   /// Those of the row's actions that allow this request; nil: all.
   var actions: [String]? { get }
   /// Another method whose effect it has. The rules must allow that, too.
@@ -38,7 +38,7 @@ protocol DetailedRequest: ProtobufMessage {
 }
 
 extension DetailedRequest {
-  var actions: [String]? { nil }
-  var impliedMethod: LogMethod? { nil }
-  var audited: [UInt8]? { serialized() }
+  package var actions: [String]? { nil }
+  package var impliedMethod: LogMethod? { nil }
+  package var audited: [UInt8]? { serialized() }
 }

@@ -126,9 +126,9 @@ package struct MethodDispatcher: Sendable {
     switch kind {
     case .cluster, .several, .partOfCluster: return (name, LogName.default)
     case .log, .logOrPrefix: return (LogName.meant(by: name), method.log(named: name))
-    case .group, .anyGroup: try GroupOperations.check(name, mayBeKafka: kind == .anyGroup)
-    case .queue: try QueueOperations.check(name)
-    case .transaction: try TransactionAdministration.check(name)
+    case .group, .anyGroup: try RequestName.check(group: name, mayBeKafka: kind == .anyGroup)
+    case .queue: try RequestName.check(queue: name)
+    case .transaction: try RequestName.check(transaction: name)
     }
     return (name, name)
   }

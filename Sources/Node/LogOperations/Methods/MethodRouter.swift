@@ -14,18 +14,12 @@ package struct MethodRouter: Sendable {
   private var methods: [LogMethod: Route<Handler>] = [:]
   private var forwarded: [String: Route<ForwardedHandler>] = [:]
 
-  /// With the features of this module.
-  package init() {
+  init(with features: [any ServerFeature]) {
     addLogs()
-    addErasures()
     addProducers()
     addCursors()
     addCluster()
-    addTransactions()
-    addGroups()
-    addQueues()
-    addJobs()
-    addSchedules()
+    for feature in features { feature.addMethods(to: &self) }
   }
 
   func handler(of method: LogMethod) -> Handler? { methods[method]?.handle }
@@ -52,7 +46,9 @@ package struct MethodRouter: Sendable {
     }
   }
 
-  mutating func add<Target: MethodTarget, Request: ProtobufMessage, Response: ProtobufMessage>(
+  package mutating func add<
+    Target: MethodTarget, Request: ProtobufMessage, Response: ProtobufMessage
+  >(
     _ method: LogMethod,
     _ function: @escaping @Sendable (Target) -> (Request) async throws(OperationError) -> Response
   ) {

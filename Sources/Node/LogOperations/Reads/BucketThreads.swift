@@ -6,7 +6,7 @@ import Synchronization
 /// reads goes next.
 package final class BucketThreads: Sendable {
   /// How long a request waits for details that it can do without, such as the age of a group's oldest record.
-  static let patience: Duration = .seconds(2)
+  package static let patience: Duration = .seconds(2)
   private static let maxThreads: Int = 24
   /// The other threads are for clients that have no running read.
   private static let sharedThreads: Int = 16

@@ -1,10 +1,10 @@
 import CommitLog
 import TextFormats
-import LogAPI
+package import LogAPI
 import Serving
 
 /// Adds the span `deliver` to the traces of records that a consumer is sent. Their header `traceparent` names the trace.
-struct DeliveryTracer {
+package struct DeliveryTracer {
   /// Consecutive records with the same trace context. They share a span.
   private struct Group {
     let context: TraceContext
@@ -44,7 +44,7 @@ struct DeliveryTracer {
     end(groups)
   }
 
-  func sent(_ records: [LogAPI.Record]) {
+  package func sent(_ records: [LogAPI.Record]) {
     var groups: [Group] = []
     for record in records {
       guard let parent = record.traceParent else { continue }

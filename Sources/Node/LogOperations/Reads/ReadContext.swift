@@ -7,7 +7,7 @@ package import Serving
 package struct ReadContext {
   package let loop: ServiceLoop
   /// The client's name in the access rules.
-  let subject: String
+  package let subject: String
   let address: String
   /// Which logs the client may consume by the current rules. The front end checks the logs that a request names.
   package var rights: () -> ObjectRights = { .all }
@@ -22,7 +22,7 @@ package struct ReadContext {
   }
 
   /// The step that runs `work` on `thread`, and then `rest` on the event loop.
-  func step<Value: ReadResult>(
+  package func step<Value: ReadResult>(
     on thread: ReaderThread, _ work: @escaping @Sendable (ReaderThread.Attempt) -> Value,
     then rest: @escaping (Value) throws(OperationError) -> ReadStep
   ) -> ReadStep {
@@ -84,7 +84,7 @@ package struct ReadContext {
     }
   }
 
-  func deliveryTracer(of log: @autoclosure () -> String) -> DeliveryTracer? {
+  package func deliveryTracer(of log: @autoclosure () -> String) -> DeliveryTracer? {
     DeliveryTracer(loop.core.tracer, of: log(), to: subject, at: address)
   }
 }

@@ -40,7 +40,7 @@ package final class ReaderThread: Sendable {
   /// One run of a job's work.
   package final class Attempt {
     let job: Job
-    let readers: ThreadReaders
+    package let readers: ThreadReaders
     /// If set, the work is not repeated, even if it needs the bucket.
     package var isFinal: Bool = false
     /// Such a result counts if the bucket takes longer than `BucketThreads.patience`.
@@ -132,7 +132,7 @@ package final class ReaderThread: Sendable {
 
   /// Runs `work`, and returns its result.
   /// - Parameter deadline: from then on, the result without the bucket counts.
-  func run<Value: ReadResult & Sendable>(
+  package func run<Value: ReadResult & Sendable>(
     for client: String, until deadline: ContinuousClock.Instant? = nil,
     _ work: @escaping @Sendable (Attempt) -> Value
   ) async -> Value {

@@ -1,4 +1,4 @@
-import CommitLog
+package import CommitLog
 package import NIOCore
 
 /// Reads as many records (a run) as fit into one message to a consumer. `LogReader` alone returns only
@@ -7,12 +7,16 @@ package import NIOCore
 /// Confined to one thread, whose consumers share its buffer.
 package final class RunBatcher {
   /// Maximum size of one message to a consumer.
-  struct Limits {
-    var log: PartTree = .default
+  package struct Limits {
+    let log: PartTree
     /// Only records below this offset are returned.
     let offset: UInt64
     let records: Int
     let bytes: Int
+
+    package init(log: PartTree = .default, offset: UInt64, records: Int, bytes: Int) {
+      (self.log, self.offset, self.records, self.bytes) = (log, offset, records, bytes)
+    }
   }
 
   private let reader: LogReader<LinuxDisk>
@@ -33,7 +37,7 @@ package final class RunBatcher {
   }
 
   /// Passes the next run to `body`, and moves the cursor to its end. Without a run, the cursor may have passed removed offsets.
-  func read(
+  package func read(
     _ cursor: inout LogCursor, _ limits: Limits, reach: Reach? = nil, prepared: PreparedRead? = nil,
     _ body: (RecordRun) -> Void
   ) throws(CommitLogError) -> ReadOutcome {

@@ -9,14 +9,14 @@ import Synchronization
 /// the commits of other logs, and afterwards skips their entries unread.
 ///
 /// A commit costs a look-up for each changed log and each length of a watched prefix, however many readers there are.
-final class SourceWatch: Sendable {
+package final class SourceWatch: Sendable {
   /// One reader's interest in some logs, until it drops this object. Confined to the reader's event loop.
-  final class Subscription {
+  package final class Subscription {
     private let watch: SourceWatch
     private let keys: [Key]
     private let sleeper: Sleeper
 
-    init(names: some Sequence<String>, prefixes: [String], on loop: ServiceLoop) {
+    package init(names: some Sequence<String>, prefixes: [String], on loop: ServiceLoop) {
       watch = loop.core.sourceWatch
       keys = names.map { Key($0 + Key.endOfName) } + prefixes.map(Key.init)
       sleeper = Sleeper(loop.eventLoop)
@@ -26,7 +26,7 @@ final class SourceWatch: Sendable {
     deinit { watch.remove(keys, of: sleeper) }
 
     /// The first entry from `index` on that may touch the logs.
-    func skip(from index: UInt64) -> UInt64 {
+    package func skip(from index: UInt64) -> UInt64 {
       watch.state.withLock { [keys, sleeper] state in
         if index > state.lastTouch(of: keys) { return max(index, state.checked + 1) }
         return sleeper.quiet.contains(index) ? sleeper.quiet.upperBound : index
@@ -34,7 +34,7 @@ final class SourceWatch: Sendable {
     }
 
     /// Calls `waiter` once, at the latest when the entry `index` or a later one has touched the logs.
-    func wait(_ waiter: any TailWaiter, from index: UInt64) {
+    package func wait(_ waiter: any TailWaiter, from index: UInt64) {
       sleeper.waiter = waiter
       let isAsleep = watch.state.withLock { [keys, sleeper] state in
         guard index > state.lastTouch(of: keys) else { return false }
@@ -45,7 +45,7 @@ final class SourceWatch: Sendable {
       if !isAsleep { SourceWatch.wake([sleeper]) }
     }
 
-    func stopWaiting() { sleeper.waiter = nil }
+    package func stopWaiting() { sleeper.waiter = nil }
   }
 
   /// The FNV-1a hash of a prefix. A collision only wakes a reader in vain.

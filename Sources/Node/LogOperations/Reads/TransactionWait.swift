@@ -1,5 +1,5 @@
 import LogAPI
-import LogState
+package import LogState
 
 /// The open transaction for which a read has to wait.
 package struct TransactionWait: Sendable {
@@ -9,7 +9,7 @@ package struct TransactionWait: Sendable {
   /// The log in which it has the record at `stableEnd`.
   let log: LogLabel
 
-  init(in log: NamedLog, of table: LogTable) {
+  package init(in log: NamedLog, of table: LogTable) {
     stableEnd = log.stableEnd
     transaction = table.transaction(holding: log.id)?.id ?? ""
     self.log = LogLabel(log)

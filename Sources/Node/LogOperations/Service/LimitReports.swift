@@ -20,7 +20,7 @@ package final class LimitReports: Sendable {
   private let recent: Mutex<Recent> = Mutex(Recent())
   private let report: Report
 
-  init(_ report: @escaping Report) { self.report = report }
+  package init(_ report: @escaping Report) { self.report = report }
 
   /// Ignores other errors than those of limits.
   package func note(_ error: OperationError, of caller: Requester) {

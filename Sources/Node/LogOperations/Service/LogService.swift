@@ -9,17 +9,22 @@ package final class LogService: Sendable {
   package let loops: [ServiceLoop]
   /// Those of `loops`, which are slow to retain because they have weak references.
   private let waiters: [LogWaiters]
+  private let onCommit: [Call]
+
+  /// An array would wrap a bare function in two more.
+  private struct Call { let run: @Sendable () -> Void }
 
   /// - Parameter eventLoops: the event loops that serve connections.
   package init(_ core: LogServiceCore, on eventLoops: [any EventLoop]) {
     self.core = core
     loops = eventLoops.map { ServiceLoop($0, core) }
     waiters = loops.map { $0.logWaiters }
+    onCommit = core.features.compactMap { $0.onCommit.map(Call.init) }
   }
 
   /// Wakes the consumers that wait for any entry. Call on the thread that applies entries, after `logsChanged`.
   package func committed() {
-    core.assignments.committed()
+    for call in onCommit { call.run() }
     for ofLoop in waiters { ofLoop.committed() }
     core.sourceWatch.committed()
   }
@@ -33,14 +38,13 @@ package final class LogService: Sendable {
 
   /// Sends the new list of servers to the clients that watch it. Any thread.
   package func serversChanged() {
-    core.openWorkCalls.note(leader: core.runner.status.leader)
+    for feature in core.features { feature.serversChanged(in: core) }
     for loop in loops { loop.eventLoop.execute { loop.serversChanged() } }
   }
 
   /// Ends the open streams. Requests that were accepted before still get their responses. Any thread.
   package func drain() {
-    core.assignments.drain()
-    core.openWorkCalls.drain()
+    for feature in core.features { feature.drain() }
     for loop in loops { loop.eventLoop.execute { loop.drain() } }
   }
 

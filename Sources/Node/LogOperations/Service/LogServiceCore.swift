@@ -1,5 +1,5 @@
 package import CommitLog
-import Indexing
+package import Indexing
 package import ReplicaAccess
 package import LogAPI
 import Replication
@@ -13,22 +13,21 @@ package final class LogServiceCore: Sendable {
   package let limits: ServiceLimits
   package let about: ServerDescription
   let cluster: any ClusterOperations
+  package let features: [any ServerFeature]
   let router: MethodRouter
   private let statusAnswers = SharedAnswer<StatusResponse>()
   /// Thread that runs reads which may wait for the disk.
   package let coldReads: ReaderThread
   /// Runs reads that must decode each record, on a separate thread.
-  let scans: ReaderThread
+  package let scans: ReaderThread
   /// Takes over the reads of both that need the bucket.
   package let bucketThreads: BucketThreads
   let sourceWatch: SourceWatch
-  let indexes: TermIndexes<LinuxDisk>
+  package let indexes: TermIndexes<LinuxDisk>
   /// Says that `indexes` has work for the `IndexTask`.
   let indexSignals: AsyncStream<Void>
   /// Until when a guarded write counts as waiting for an index, in nanoseconds of uptime: see `WritePacer`.
   let guardsWaitUntil: Atomic<UInt64> = .init(0)
-  let sharedChunks = SharedChunks()
-  let sharedSearches = SharedSearches()
   package let validator: RequestValidator
   /// Returns the current time in nanoseconds since 1970.
   package let clock: @Sendable () -> UInt64
@@ -37,13 +36,6 @@ package final class LogServiceCore: Sendable {
   package let limitReports: LimitReports
   package let changeReports: ChangeReports
   let cursorRate: CursorRateLimit
-  /// For changes of groups without records.
-  let groupRate: CursorRateLimit
-  let missedRecords: MissedRecords = MissedRecords()
-  let assignments: AssignmentWatch
-  let openWorkCalls = OpenWorkCalls()
-  let jobReaders = JobReaders()
-  let queueSummaries = SharedAnswer<[QueueSummary]>()
   /// Called with the times that a batch of write requests took, when its outcome is known. Runs on the event loop that
   /// received the batch.
   let onWrite: @Sendable (WriteTimes) -> Void
@@ -54,20 +46,18 @@ package final class LogServiceCore: Sendable {
   ///   - clock: returns the current time in nanoseconds since 1970.
   package init(
     _ runner: any ReplicaAccess, limits: ServiceLimits, about: ServerDescription,
-    cluster: any ClusterOperations, router: MethodRouter = MethodRouter(), coldReads: DiskThread,
+    cluster: any ClusterOperations, features: [any ServerFeature] = [], coldReads: DiskThread,
     scans: DiskThread,
     clock: @escaping @Sendable () -> UInt64,
     onWrite: @escaping @Sendable (WriteTimes) -> Void = { _ in },
-    onLimit: @escaping LimitReports.Report = { _, _ in },
+    limitReports: LimitReports = LimitReports { _, _ in },
     onChange: @escaping @Sendable (ChangeReports.Entry) -> Void = { _ in }
   ) {
     changeReports = ChangeReports(report: onChange)
-    limitReports = LimitReports(onLimit)
+    self.limitReports = limitReports
     cursorRate = CursorRateLimit(of: "cursor commits", limitReports)
-    groupRate = CursorRateLimit(of: "changes of groups", limitReports)
     self.onWrite = onWrite
     self.runner = runner
-    assignments = AssignmentWatch(runner)
     tracer = runner.tracer
     sourceWatch = SourceWatch(runner)
     (indexes, indexSignals) = IndexTask.makeIndexes(of: runner.log.engine)
@@ -75,7 +65,8 @@ package final class LogServiceCore: Sendable {
     self.clock = clock
     self.about = about
     self.cluster = cluster
-    self.router = router
+    self.features = features
+    router = MethodRouter(with: features)
     bucketThreads = BucketThreads(runner.log)
     self.coldReads = ReaderThread(coldReads, reading: runner.log, bucketThreads)
     self.scans = ReaderThread(scans, reading: runner.log, bucketThreads)
@@ -101,7 +92,7 @@ package final class LogServiceCore: Sendable {
   }
 
   /// Throws unless the cluster has this level, which is above `FeatureLevel.floor`. A server that lags asks the leader first.
-  func requireLevel(_ level: UInt32, for what: String) async throws(OperationError) {
+  package func requireLevel(_ level: UInt32, for what: String) async throws(OperationError) {
     guard runner.logs.featureLevel < level else { return }
     try await runner.catchUp()
     guard runner.logs.featureLevel < level else { return }

@@ -1,5 +1,5 @@
 package import ReplicaAccess
-import LogAPI
+package import LogAPI
 import Replication
 
 /// The client that asks for an operation.
@@ -9,9 +9,9 @@ package struct Requester: Sendable {
   package let subject: String
   /// The client's `address:port`; nil if its changes are reported elsewhere, as by the server that has forwarded the call.
   var peer: String?
-  let mayForward: Bool
+  package let mayForward: Bool
   package let permits: @Sendable (_ action: String, _ object: String?) -> Bool
-  let rules: SubjectRules?
+  package let rules: SubjectRules?
 
   /// `permits` asks the current access rules, on any thread.
   /// - Parameters:
@@ -31,7 +31,7 @@ package struct Requester: Sendable {
     self.rules = rules
   }
 
-  func mayCall(_ method: LogMethod, on log: String?) -> Bool {
+  package func mayCall(_ method: LogMethod, on log: String?) -> Bool {
     method.actions.isEmpty || method.actions.contains { permits($0, log) }
   }
 
@@ -39,7 +39,8 @@ package struct Requester: Sendable {
   /// - Parameters:
   ///   - object: nil for any one.
   ///   - actions: those of them that count, if not all.
-  func rights(_ method: LogMethod, on object: String?, only actions: [String]? = nil) -> CallRights
+  package func rights(_ method: LogMethod, on object: String?, only actions: [String]? = nil)
+    -> CallRights
   {
     CallRights(subject: subject) { [subject, permits, actions = actions ?? method.actions] in
       actions.isEmpty || actions.contains { permits($0, object) }
@@ -49,7 +50,7 @@ package struct Requester: Sendable {
 
   /// Checks rights now. The result checks them again when a queued command starts.
   @discardableResult
-  func require(_ needed: [Right], in group: String) throws(OperationError) -> CallRights {
+  package func require(_ needed: [Right], in group: String) throws(OperationError) -> CallRights {
     let all: [Right] = [("group", group)] + needed
     return try require(all)
   }
@@ -65,7 +66,7 @@ package struct Requester: Sendable {
 }
 
 extension CallRights {
-  func check() throws(OperationError) {
+  package func check() throws(OperationError) {
     if let refusal = refusal() { throw OperationError(.caller(refusal)) }
   }
 }

@@ -1,7 +1,7 @@
 import Bucket
 import ClusterProtocol
 import CommitLog
-import Coordinators
+import ErasureCoordinator
 import LogState
 import Maintenance
 import Raft

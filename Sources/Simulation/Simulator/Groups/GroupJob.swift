@@ -1,6 +1,6 @@
 import ClusterProtocol
 import CommitLog
-import Coordinators
+import GroupCoordinator
 import Replication
 import LogState
 import SimulatedDisk

@@ -1,10 +1,12 @@
 import ClusterProtocol
 import CommitLog
-import Coordinators
+import ErasureCoordinator
+import GroupCoordinator
 import LogState
 import Raft
 import Replication
 import Terms
+import TransactionCoordinator
 
 /// Makes up the requests of `GuardClients`: writes with guards and ids, Kafka's batches and transactions, and an operator's commands.
 struct GuardWriters {

@@ -1,7 +1,8 @@
 import ClusterProtocol
 import CommitLog
-import Coordinators
 import Maintenance
+import QueueCoordinator
+import ReplicaSetup
 import Replication
 import LogState
 import Raft

@@ -1,5 +1,5 @@
 import ClusterProtocol
-import Coordinators
+import GroupCoordinator
 import Replication
 import LogState
 

@@ -1,7 +1,7 @@
 import ClusterProtocol
 import CommitLog
-import Coordinators
 import LogState
+import QueueCoordinator
 import Raft
 import Replication
 import SimulatedDisk

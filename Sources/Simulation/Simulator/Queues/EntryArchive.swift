@@ -1,8 +1,8 @@
 import ClusterProtocol
 import CommitLog
-import Coordinators
 import Jobs
 import LogState
+import QueueCoordinator
 import Raft
 import Replication
 import SimulatedDisk

@@ -1,7 +1,7 @@
 import ClusterProtocol
 import CommitLog
-import Coordinators
 import JSON
+import QueueCoordinator
 import Raft
 
 /// All that the clients of the queues have sent. It outlives restores, as they do.

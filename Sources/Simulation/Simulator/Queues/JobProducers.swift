@@ -1,10 +1,11 @@
 import ClusterProtocol
 import CommitLog
-import Coordinators
+import GroupCoordinator
 import LogState
 import Raft
 import Replication
 import SimulatedDisk
+import TransactionCoordinator
 
 /// Adds jobs: alone, atomically with other logs, and in Kafka's transactions. No request is repeated.
 struct JobProducers {

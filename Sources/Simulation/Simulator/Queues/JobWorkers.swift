@@ -1,4 +1,4 @@
-import Coordinators
+import QueueCoordinator
 import Raft
 
 /// The workers of the queues, and their network. Workers are killed, frozen, stopped and added; their calls and the answers

@@ -1,5 +1,5 @@
 import CommitLog
-import Coordinators
+import QueueCoordinator
 import Raft
 import Replication
 import SimulatedDisk

@@ -1,9 +1,9 @@
 import ClusterProtocol
 import CommitLog
-import Coordinators
 import Jobs
 import LogState
 import Protobuf
+import QueueCoordinator
 
 /// The checks of a `QueueChange`. An entry may have the sum of several requests.
 extension QueueModel {

@@ -1,6 +1,5 @@
 import ClusterProtocol
 import CommitLog
-import Coordinators
 import Jobs
 import Protobuf
 

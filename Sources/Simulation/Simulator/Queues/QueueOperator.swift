@@ -1,7 +1,7 @@
 import ClusterProtocol
-import Coordinators
 import Jobs
 import LogState
+import QueueCoordinator
 import Raft
 import Replication
 import SimulatedDisk

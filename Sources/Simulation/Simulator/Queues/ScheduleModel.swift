@@ -1,6 +1,5 @@
 import ClusterProtocol
 import CommitLog
-import Coordinators
 import JSON
 import Jobs
 

@@ -1,6 +1,6 @@
 import CommitLog
-import Coordinators
 import LogState
+import QueueCoordinator
 import Raft
 import Replication
 import SimulatedDisk

@@ -1,8 +1,8 @@
 import ClusterProtocol
 import CommitLog
-import Coordinators
 import LogState
 import Maintenance
+import QueueCoordinator
 import Raft
 import Replication
 import SimulatedDisk

@@ -1,4 +1,4 @@
-import Coordinators
+import GroupCoordinator
 import Replication
 import LogState
 import Raft

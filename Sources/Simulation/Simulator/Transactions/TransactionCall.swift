@@ -1,10 +1,11 @@
 import ClusterProtocol
 import CommitLog
-import Coordinators
+import GroupCoordinator
 import Replication
 import LogState
 import Raft
 import SimulatedDisk
+import TransactionCoordinator
 
 /// One attempt of a transactional producer's request.
 final class TransactionCall: AppendCaller {

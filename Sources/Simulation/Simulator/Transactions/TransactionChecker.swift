@@ -1,7 +1,7 @@
 import ClusterProtocol
-import Coordinators
 import LogState
 import Raft
+import TransactionCoordinator
 
 /// Compares the intentions and responses of transactional producers with the committed entries (rule 56). `KeyedModel` checks the readers.
 struct TransactionChecker {

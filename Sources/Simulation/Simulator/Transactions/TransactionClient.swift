@@ -1,7 +1,8 @@
 import ClusterProtocol
-import Coordinators
+import GroupCoordinator
 import LogState
 import Raft
+import TransactionCoordinator
 
 /// One instance of a transactional producer. It sends one request at a time, and repeats it on a new connection until it is
 /// answered. After an error it asks for a new epoch, and ends if that is refused.

@@ -1,8 +1,9 @@
-import Coordinators
+import GroupCoordinator
 import Replication
 import LogState
 import Raft
 import SimulatedDisk
+import TransactionCoordinator
 
 /// Transactional producers that write to the logs of `KeyedClients`. They die, freeze past their timeout, and go on as zombies
 /// beside their successors. Answers are lost, and requests of closed connections arrive late.

@@ -1,9 +1,9 @@
 import ClusterProtocol
-import Coordinators
 import Replication
 import LogState
 import Raft
 import SimulatedDisk
+import UserCoordinator
 
 /// Administrators that race to create, rotate and delete a few users, and to change their rules.
 extension Simulation {

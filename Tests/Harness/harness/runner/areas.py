@@ -4,7 +4,7 @@ AREAS = {
     "bucket": ["BucketTests", "S3Tests"],
     "clients": ["ClientProgramTests", "DistlogClientTests", "ProcessTests"],
     "cluster": ["BootstrapTests", "ReplicaRunnerTests", "ReplicationTests", "RaftCoreTests"],
-    "groups": ["ConsumerGroupTests", "LogStateTests"],
+    "groups": ["ConsumerGroupTests", "GroupOperationsTests", "LogStateTests"],
     "grpc": ["CodecTests", "GRPCFrontendTests", "GRPCWireTests", "HTTP2Tests", "InteropTests", "ProtobufTests", "RPCTests",
              "interop"],
     "http": ["JSONTests", "ProtobufJSONTests"],

@@ -6,7 +6,7 @@ import Raft
 import TestReplicas
 import Testing
 
-@testable import Coordinators
+@testable import GroupCoordinator
 @testable import Replication
 
 /// The consumer group "g" on the default log of three replicas. The log has ten records.

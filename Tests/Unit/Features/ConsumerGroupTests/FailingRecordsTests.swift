@@ -6,7 +6,7 @@ import Raft
 import TestReplicas
 import Testing
 
-@testable import Coordinators
+@testable import GroupCoordinator
 @testable import Replication
 
 /// A leader's coordinator without Raft and disks, so that hours pass quickly. The group "g" has four slots.

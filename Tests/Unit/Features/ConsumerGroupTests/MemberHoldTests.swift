@@ -5,7 +5,7 @@ import Raft
 import TestReplicas
 import Testing
 
-@testable import Coordinators
+@testable import GroupCoordinator
 @testable import Maintenance
 @testable import Replication
 

@@ -1,6 +1,7 @@
 import AccessControl
 import CommitLog
 import Foundation
+import GroupOperations
 import ReplicaRunner
 import KafkaRecords
 import KafkaWire
@@ -11,6 +12,7 @@ import Logging
 import NIOCore
 import RPC
 import Testing
+import TransactionOperations
 
 @testable import AccessGate
 @testable import KafkaFrontend
@@ -23,7 +25,10 @@ struct TestBroker: Sendable {
   /// Runs `body` with a new broker and a connection to it.
   static func run(_ body: (TestBroker, TestConnection) async throws -> Void) async throws {
     let server = try await LocalServer<ReplicaRunner>(
-      options: .withCodecs, clock: { UInt64(Date().timeIntervalSince1970 * 1e9) }, group: { $0 })
+      options: .withCodecs, clock: { UInt64(Date().timeIntervalSince1970 * 1e9) },
+      features: {
+        [GroupFeature($0, LimitReports { _, _ in }) { _, _ in true }, TransactionFeature()]
+      }, group: { $0 })
     let broker = try await TestBroker(server.service)
     do {
       let client = try await broker.connect()

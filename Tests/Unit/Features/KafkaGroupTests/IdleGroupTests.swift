@@ -4,8 +4,9 @@ import LogState
 import Raft
 import TestReplicas
 import Testing
+import TransactionCoordinator
 
-@testable import Coordinators
+@testable import GroupCoordinator
 @testable import Replication
 
 /// Groups of Kafka clients without members on one server. Each has an offset in the default log.

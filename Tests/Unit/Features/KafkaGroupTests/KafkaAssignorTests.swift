@@ -1,7 +1,7 @@
 import Raft
 import Testing
 
-@testable import Coordinators
+@testable import GroupCoordinator
 
 @Suite struct KafkaAssignorTests {
   private typealias Member = KafkaAssignor.Member

@@ -6,7 +6,7 @@ import Raft
 import TestReplicas
 import Testing
 
-@testable import Coordinators
+@testable import GroupCoordinator
 @testable import Replication
 
 /// The group "g" of Kafka clients on three replicas. The default log has ten records. Sessions last 1 s, rebalances 2 s.

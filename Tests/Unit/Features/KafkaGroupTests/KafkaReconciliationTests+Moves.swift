@@ -3,7 +3,7 @@ import LogState
 import TestReplicas
 import Testing
 
-@testable import Coordinators
+@testable import GroupCoordinator
 
 /// Which partitions move when members leave some out, restart, or change their protocol.
 extension KafkaReconciliationTests {

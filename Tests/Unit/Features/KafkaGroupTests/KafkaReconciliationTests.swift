@@ -8,7 +8,7 @@ import Raft
 import TestReplicas
 import Testing
 
-@testable import Coordinators
+@testable import GroupCoordinator
 @testable import Replication
 
 /// The group "g" with the protocol of KIP-848, on three replicas. The topic "t" has the logs 1 to 4.

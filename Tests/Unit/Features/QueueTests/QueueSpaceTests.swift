@@ -1,6 +1,6 @@
 import ClusterProtocol
 import CommitLog
-import Coordinators
+import QueueCoordinator
 import Jobs
 import LogState
 import Raft

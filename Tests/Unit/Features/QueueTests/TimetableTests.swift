@@ -1,7 +1,7 @@
 import ClusterProtocol
 import Testing
 
-@testable import Coordinators
+@testable import QueueCoordinator
 
 @Suite struct TimetableTests {
   private static let hour: UInt64 = 3_600

@@ -1,7 +1,7 @@
 import Raft
 import Testing
 
-@testable import Coordinators
+@testable import QueueCoordinator
 
 struct WorkerTimingTests {
   private let began = Instant(nanoseconds: 10_000_000)

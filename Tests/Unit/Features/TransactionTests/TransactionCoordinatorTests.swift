@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import GroupCoordinator
 import LogState
 import Protobuf
 import Raft
@@ -7,7 +8,7 @@ import SimulatedDisk
 import TestReplicas
 import Testing
 
-@testable import Coordinators
+@testable import TransactionCoordinator
 @testable import Replication
 
 /// The transactional id "t" on three replicas, with an open transaction that has an offset of the group "g" and lasts 10 s.

@@ -3,7 +3,7 @@ import Replication
 import LogState
 import Testing
 
-@testable import Coordinators
+@testable import TransactionCoordinator
 
 @Suite struct TransactionLimitTests {
   private var limits = TransactionLimits(times: SequenceLimits())

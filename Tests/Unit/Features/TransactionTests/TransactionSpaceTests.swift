@@ -1,12 +1,13 @@
 import ClusterProtocol
 import CommitLog
+import GroupCoordinator
 import LogState
 import Raft
 import Replication
 import TestReplicas
 import Testing
 
-@testable import Coordinators
+@testable import TransactionCoordinator
 
 /// Rule 56 on three disks that take no commands any more. Transactions last ten minutes.
 @Suite struct TransactionSpaceTests {

@@ -1,12 +1,13 @@
 import ClusterProtocol
 import CommitLog
+import GroupCoordinator
 import LogState
 import Raft
 import Replication
 import TestReplicas
 import Testing
 
-@testable import Coordinators
+@testable import TransactionCoordinator
 
 /// A transaction times out while the leader cannot write its abort.
 @Suite struct TransactionTimerTests {

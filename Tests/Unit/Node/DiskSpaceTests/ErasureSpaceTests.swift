@@ -1,6 +1,6 @@
 import ClusterProtocol
 import CommitLog
-import Coordinators
+import ErasureCoordinator
 import LogState
 import Maintenance
 import Raft

@@ -1,10 +1,10 @@
 import ClusterProtocol
-import Coordinators
 import LogState
 import Raft
 import Replication
 import TestReplicas
 import Testing
+import UserCoordinator
 
 /// Rule 57 on full disks. Three servers have the users "a" and "b".
 @Suite struct RevocationTests {

@@ -1,6 +1,6 @@
 import ClusterProtocol
 import CommitLog
-import Coordinators
+import GroupCoordinator
 import LogState
 import Protobuf
 import Raft

@@ -1,3 +1,4 @@
+import LocalServer
 import LogAPI
 import Replication
 import NIOCore

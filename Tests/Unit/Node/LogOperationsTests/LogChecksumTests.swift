@@ -1,4 +1,5 @@
 import CommitLog
+import LocalServer
 import ReplicaAccess
 import LogAPI
 import LogOperations

@@ -1,4 +1,5 @@
 import ClusterProtocol
+import LocalServer
 import LogAPI
 import LogOperations
 import Protobuf

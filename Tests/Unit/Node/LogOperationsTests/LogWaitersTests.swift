@@ -1,3 +1,4 @@
+import LocalServer
 import LogOperations
 import Testing
 

@@ -1,3 +1,4 @@
+import LocalServer
 import ReplicaAccess
 import ReplicaRunner
 import Replication

@@ -1,3 +1,4 @@
+import LocalServer
 import LogAPI
 import LogOperations
 import Terms

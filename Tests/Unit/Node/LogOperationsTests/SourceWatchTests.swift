@@ -1,3 +1,4 @@
+import LocalServer
 import ReplicaAccess
 import LogAPI
 import Replication

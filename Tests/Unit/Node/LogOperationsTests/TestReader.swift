@@ -1,4 +1,5 @@
 import CommitLog
+import LocalServer
 import LogAPI
 import Replication
 import LogOperations
@@ -61,15 +62,6 @@ final class TestReader<Source: ReadSource & SendableMetatype, Item: Sendable>: @
 }
 
 extension TestServer {
-  static func with(_ body: (TestServer) async throws -> Void) async throws {
-    let server = try await TestServer()
-    var failure: (any Error)?
-    do { try await body(server) } catch { failure = error }
-    try await server.onLoop { server.loop.drain() }
-    try await server.stop()
-    if let failure { throw failure }
-  }
-
   var context: ReadContext { ReadContext(loop, subject: "root", address: "") }
 
   /// Reads the values of one log, and "lost N" for skipped records.
@@ -109,9 +101,4 @@ extension TestServer {
     request.name = log
     try await run(.deleteLog, request)
   }
-}
-
-func storedValues(_ bytes: [UInt8]) -> [String] {
-  bytes.withUnsafeBytes { RecordRun($0, 0..<0).decoded }
-    .map { String(decoding: $0.value, as: UTF8.self) }
 }

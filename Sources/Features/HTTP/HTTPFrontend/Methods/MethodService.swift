@@ -1,6 +1,6 @@
 import APIDescription
 import AccessControl
-import AccessGate
+package import AccessGate
 import GRPCWire
 import HTTP1
 import LogAPI
@@ -8,7 +8,6 @@ import LogOperations
 import NIOCore
 import ProtobufJSON
 package import RPC
-package import Settings
 import TLS
 
 /// The unary methods of log.proto by the Connect protocol (docs/http.md). Decides which requests reach the gRPC handlers.
@@ -22,9 +21,10 @@ package struct MethodService: Sendable {
   private let needsCertificate: Bool
   private let server: @Sendable () -> RPCServer?
 
-  package init(_ configuration: AgentConfiguration, server: @escaping @Sendable () -> RPCServer?) {
-    access = configuration.httpMethods
-    needsCertificate = configuration.rpcClientAuth != .optional
+  package init(
+    _ access: HTTPMethodAccess, needsCertificate: Bool, server: @escaping @Sendable () -> RPCServer?
+  ) {
+    (self.access, self.needsCertificate) = (access, needsCertificate)
     self.server = server
   }
 

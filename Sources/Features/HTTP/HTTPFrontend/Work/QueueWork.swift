@@ -1,4 +1,5 @@
 import GRPCWire
+import GroupOperations
 import JSON
 import Jobs
 import LogAPI

@@ -1,10 +1,12 @@
 import AccessGate
 import GRPCWire
+import GroupOperations
 import HTTP1
 import JSON
 import LogAPI
 import LogOperations
 import NIOCore
+import QueueOperations
 
 /// POST /v1/groups/<name>/work and /v1/queues/<name>/work (docs/http-workers.md).
 extension HTTPFrontend {

@@ -2,7 +2,7 @@ import AccessControl
 import KafkaWire
 import LogAPI
 import LogState
-import Users
+import UserOperations
 
 /// DescribeAcls, CreateAcls and DeleteAcls, on any server.
 enum ACLHandlers {

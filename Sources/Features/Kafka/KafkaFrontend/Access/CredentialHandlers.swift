@@ -3,7 +3,7 @@ import ClusterProtocol
 import KafkaWire
 import LogState
 import Passwords
-import Users
+import UserOperations
 
 /// DescribeUserScramCredentials and AlterUserScramCredentials, on any server.
 enum CredentialHandlers {

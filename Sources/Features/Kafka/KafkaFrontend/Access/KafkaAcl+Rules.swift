@@ -5,7 +5,7 @@ import LogAPI
 import LogOperations
 import LogState
 import Protobuf
-import Users
+import UserOperations
 
 /// Translates between Kafka's ACLs and access rules.
 extension KafkaAcl {

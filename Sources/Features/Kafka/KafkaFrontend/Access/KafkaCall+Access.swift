@@ -5,7 +5,7 @@ import KafkaWire
 import LogAPI
 import LogOperations
 import LogState
-import Users
+import UserOperations
 
 /// What all requests about users and ACLs have in common.
 extension KafkaCall {

@@ -1,4 +1,4 @@
-import Coordinators
+import GroupCoordinator
 import KafkaWire
 import LogAPI
 import LogOperations

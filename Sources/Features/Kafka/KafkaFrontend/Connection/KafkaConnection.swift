@@ -1,12 +1,13 @@
 import AccessGate
-import Coordinators
 import Glibc
+import GroupCoordinator
 import KafkaWire
 import LogOperations
 import NIOCore
 import RPC
 import Synchronization
 import TLS
+import TransactionOperations
 
 /// A client's connection: starts its requests, and sends their responses in the same order.
 ///

@@ -1,5 +1,6 @@
 import ClusterProtocol
-import Coordinators
+import GroupCoordinator
+import GroupOperations
 import KafkaWire
 import LogOperations
 import LogState

@@ -1,6 +1,7 @@
 import ClusterProtocol
-import Coordinators
 import Expressions
+import GroupCoordinator
+import GroupOperations
 import ReplicaAccess
 import KafkaWire
 import LogAPI

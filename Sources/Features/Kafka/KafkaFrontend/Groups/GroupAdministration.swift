@@ -1,5 +1,6 @@
 import ClusterProtocol
-import Coordinators
+import GroupCoordinator
+import GroupOperations
 import ReplicaAccess
 import KafkaWire
 import LogOperations

@@ -1,3 +1,4 @@
+import GroupOperations
 import KafkaWire
 import LogOperations
 import LogState

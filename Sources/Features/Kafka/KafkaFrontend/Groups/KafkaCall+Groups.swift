@@ -1,4 +1,5 @@
-import Coordinators
+import GroupCoordinator
+import GroupOperations
 import KafkaWire
 import LogOperations
 import LogState

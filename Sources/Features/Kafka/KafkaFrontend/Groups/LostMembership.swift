@@ -1,4 +1,4 @@
-import Coordinators
+import GroupCoordinator
 
 /// Remembers that a connection's client was a member of a group before a restore, until it joins again.
 ///

@@ -1,4 +1,4 @@
-import Coordinators
+import GroupCoordinator
 
 /// Keeps the names that the coordinator compares or hashes short, and in ASCII. Swift normalizes other strings first, which
 /// takes time that grows with the square of their length.

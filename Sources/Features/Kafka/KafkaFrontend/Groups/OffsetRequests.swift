@@ -1,9 +1,11 @@
 import ClusterProtocol
-import Coordinators
+import GroupCoordinator
+import GroupOperations
 import KafkaWire
 import LogAPI
 import LogOperations
 import LogState
+import TransactionCoordinator
 
 /// OffsetCommit, TxnOffsetCommit and OffsetDelete.
 enum OffsetRequests {

@@ -1,6 +1,6 @@
 import ClusterProtocol
-import Coordinators
 import Expressions
+import GroupCoordinator
 import LogState
 
 /// The topics whose names match a regular expression, whatever the client's rights. An update looks only at new logs.

@@ -1,7 +1,9 @@
-import Coordinators
+import GroupCoordinator
 import KafkaWire
 import LogOperations
 import LogState
+import TransactionCoordinator
+import TransactionOperations
 
 /// What all requests about transactions have in common.
 extension AnyKafkaCall {

@@ -1,8 +1,8 @@
-import Coordinators
 import KafkaWire
 import LogAPI
 import LogOperations
 import NIOCore
+import TransactionCoordinator
 
 /// The requests with which a producer begins, extends and ends its transactions.
 enum TransactionHandlers {

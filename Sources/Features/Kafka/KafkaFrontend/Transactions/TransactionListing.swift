@@ -5,6 +5,7 @@ import KafkaWire
 import LogAPI
 import LogOperations
 import LogState
+import TransactionOperations
 
 /// ListTransactions and DescribeTransactions.
 enum TransactionListing {

@@ -1,9 +1,9 @@
-import Coordinators
 import ReplicaAccess
 import KafkaWire
 import Replication
 import LogOperations
 import LogState
+import TransactionCoordinator
 
 /// Answers WriteTxnMarkers as `kafka-transactions.sh abort` sends it: with one marker, which aborts. Kafka would abort only the
 /// records in the named partitions. Here the whole transaction is aborted, so that it stays atomic.

@@ -1,9 +1,0 @@
-import ReplicaAccess
-import LogState
-
-extension ReplicaAccess {
-  /// Kafka's groups and their offsets as of the last applied log entry; nil if the server has stopped.
-  func kafkaGroups() async -> (groups: KafkaGroupTable, cursors: CursorTable)? {
-    await readState { (groups: $0.kafkaGroups, cursors: $0.cursors) }
-  }
-}
