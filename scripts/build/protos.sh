@@ -61,7 +61,7 @@ protoc -IProtos --include_imports --descriptor_set_out="$served/client" log.prot
   echo 'DESCRIPTORS = """'
   base64 -w 100 "$served/client"
   echo '"""'
-} >"${1:-Sources/Client/Python/distlog}/descriptors.py"
+} >"${1:-Sources/Client/Python/distlog/protocol}/descriptors.py"
 
 mkdir -p "$(dirname "$golden")"
 cat "$new" >"$golden"

@@ -21,7 +21,7 @@ diff -u Sources/Core/LogAPI/PublishedDescriptors.swift "$fresh/PublishedDescript
   echo "check-protos: PublishedDescriptors.swift is out of date; run 'make protos' and commit what it writes" >&2
   exit 1
 }
-diff -u Sources/Client/Python/distlog/descriptors.py "$fresh/descriptors.py" || {
+diff -u Sources/Client/Python/distlog/protocol/descriptors.py "$fresh/descriptors.py" || {
   echo "check-protos: descriptors.py is out of date; run 'make protos' and commit what it writes" >&2
   exit 1
 }

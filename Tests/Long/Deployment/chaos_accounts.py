@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable
 
 import distlog
-from distlog.cluster import is_temporary
+from distlog.resolver.cluster import is_temporary
 
 from harness import clusters
 from harness.checks import equal, within

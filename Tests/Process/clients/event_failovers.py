@@ -71,7 +71,7 @@ def a_producer_leaves_its_stream_when_an_indexed_log_refuses_it(workspace: serve
             client.create_log(log, index=True)
             client.produce(event("old"), log=log)
             new: list[str] = [str(number) for number in range(20)]
-            with mock.patch("distlog.producing.Pipeline", side_effect=distlog.producing.Pipeline) as streams:
+            with mock.patch("distlog.writes.producing.Pipeline", side_effect=distlog.writes.producing.Pipeline) as streams:
                 with client.producer(log=log, max_records=1, linger=0.1) as producer:
                     futures = [producer.send(event(id)) for id in [new[0], "old", *new[1:]]]
             equal([future.result() for future in futures], [1, 0, *range(2, 21)])

@@ -309,7 +309,7 @@ def a_read_to_the_end_fails_at_a_server_without_a_leader(*_):
         with connect(cluster.up()[0], timeout=0.5) as client:
             for source in {"log": "default"}, {"logs": "d*"}:
                 error = raises(DistlogError, lambda source=source: list(client.consume(stop="end", **source)))
-                true(distlog.cluster.is_temporary(error), error)
+                true(distlog.resolver.cluster.is_temporary(error), error)
 
 
 def main():

@@ -50,7 +50,7 @@ def write(workspace, **contents):
 def outcome(workspace, ca=CA.pem, cert=CLIENT.pem, key=CLIENT.key_pem, leaf=SERVER, chain=b""):
     """One of "accepted", "bad file" and "refused"."""
     with scripted(workspace, leaf, chain) as server, unittest.mock.patch.multiple(
-            "distlog.cluster", _FIRST_ATTEMPT=HANG, _FIRST_QUESTION=HANG):
+            "distlog.resolver.cluster", _FIRST_ATTEMPT=HANG, _FIRST_QUESTION=HANG):
         try:
             # A refusal is repeated until the timeout, which may also end a slow handshake. Only a verdict of TLS counts.
             for timeout in 0.1, HANG / 4:
@@ -151,9 +151,9 @@ def the_systems_cas_are_not_trusted_with_truststore(workspace):
             equal(pythonprograms.run(server, "default", """
                 import truststore
                 truststore.inject_into_ssl()
-                distlog.cluster.is_temporary = lambda error: False
-                distlog.cluster._NOTHING_CHANGED = ()
-                distlog.cluster._FIRST_ATTEMPT = distlog.cluster._FIRST_QUESTION = 3600
+                distlog.resolver.cluster.is_temporary = lambda error: False
+                distlog.resolver.cluster._NOTHING_CHANGED = ()
+                distlog.resolver.cluster._FIRST_ATTEMPT = distlog.resolver.cluster._FIRST_QUESTION = 3600
                 try:
                     print(distlog.Client().servers()[0].id)
                 except distlog.DistlogError as error:

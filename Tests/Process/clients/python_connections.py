@@ -112,7 +112,7 @@ def an_old_connection_is_replaced_because_its_end_may_have_been_lost(server):
     pythonprograms.create_log(server, "forgotten")
     with pythonprograms.started(server, "forgotten", f"""
         async def main():
-            distlog.cluster._FIRST_ATTEMPT = 3600  # a call on the old connection hangs
+            distlog.resolver.cluster._FIRST_ATTEMPT = 3600  # a call on the old connection hangs
             blocking, asynchronous, now = distlog.Client(), distlog.aio.Client(), time.monotonic
             print(blocking.produce("first"), await asynchronous.produce("first")), input()
             time.monotonic = lambda: now() + {PING}

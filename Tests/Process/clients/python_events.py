@@ -65,7 +65,7 @@ def a_guard_fails_with_its_own_error_and_the_producer_goes_on(_: kafkas.Cluster,
     client.create_log("plain")
     alice, bob = Record(b"v", b"alice"), Record(b"v", b"bob", tags=["vip"])
     equal(client.produce(alice, log="guarded", guard=Guard(0)), 0)
-    with mock.patch("distlog.writers.Writer.identify", side_effect=AssertionError("a refusal has cost the producer id")):
+    with mock.patch("distlog.writes.writers.Writer.identify", side_effect=AssertionError("a refusal has cost the producer id")):
         seen = pickle.loads(pickle.dumps(client.history("guarded", key="alice"))).guard
         equal(client.produce(bob, log="guarded", guard=[seen, Guard(0)]), 1)
         equal(client.produce(alice, log="guarded", guard=seen), 2)
@@ -110,7 +110,7 @@ def a_producer_drops_only_the_repeated_records(_: kafkas.Cluster, client: Client
     records = ["a", Record(b"0", id="0"), "b", "c", Record(b"2", id="2"), Record(b"2", id="2"), Record(b"changed", id="1"),
                Record(b"1", headers=[("Distlog-Id", b"1")]), *"defghijk"]
     producer = client.producer(log="sent", max_records=4, linger=0.1)
-    with mock.patch("distlog.cluster.Cluster.open_stream", side_effect=AssertionError("ids need single calls")):
+    with mock.patch("distlog.resolver.cluster.Cluster.open_stream", side_effect=AssertionError("ids need single calls")):
         futures = [producer.send(record) for record in records]
         raises(Conflict, producer.close)
     equal(futures.pop(6).exception().offset, 1)
@@ -124,7 +124,8 @@ def a_waiting_guard_or_history_stops_no_other_thread(cluster: kafkas.Cluster, cl
     transaction = Producer(cluster.raw(), "held", "held")
     transaction.write(rawkafka.Record(b"v", b"alice"))
     with concurrent.futures.ThreadPoolExecutor(2) as pool, mock.patch.object(
-            distlog.cluster.Cluster, "_attempt", autospec=True, side_effect=distlog.cluster.Cluster._attempt) as attempts:
+            distlog.resolver.cluster.Cluster, "_attempt", autospec=True,
+            side_effect=distlog.resolver.cluster.Cluster._attempt) as attempts:
         write = pool.submit(client.produce, Record(b"v", b"alice"), log="held", guard=Guard(0))
         read = pool.submit(client.history, "held", key="alice")
         within(HANG, lambda: all([call.args[2] for call in attempts.call_args_list].count(f"/log.v1.Log/{name}") > 1

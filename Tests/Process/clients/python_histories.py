@@ -47,8 +47,8 @@ def a_deleted_log_is_not_read_at_a_follower_that_is_cut_off(workspace):
 def a_reader_of_an_empty_log_is_told_what_it_has_missed(workspace):
     cluster, node = single(workspace)
     with library(cluster) as client:
-        read = distlog.reading.Read(client._client._cluster, "earliest", None, None, "fail", "")
-        responses = client._iterate(distlog.consumer.Consumer(client._client, read).responses())
+        read = distlog.reads.reading.Read(client._client._cluster, "earliest", None, None, "fail", "")
+        responses = client._iterate(distlog.reads.consumer.Consumer(client._client, read).responses())
         true(next(responses).heartbeat, "the read has begun")
         node.kill()
         node.start()

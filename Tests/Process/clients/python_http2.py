@@ -64,7 +64,8 @@ def for_both_clients(function):
                     client.servers()
                     yield server, client
             # An attempt that a slow machine made the client give up would add calls and resets.
-            with unittest.mock.patch.multiple("distlog.cluster", _FIRST_ATTEMPT=HANG, _FIRST_QUESTION=HANG, _FIRST_CONTACT=HANG):
+            with unittest.mock.patch.multiple("distlog.resolver.cluster", _FIRST_ATTEMPT=HANG, _FIRST_QUESTION=HANG,
+                                              _FIRST_CONTACT=HANG):
                 function(connect)
     return run
 

@@ -19,12 +19,13 @@ from harness.clients import pythonprograms
 check = checks.Checks()
 SWEEP = """
     import concurrent.futures, dis, itertools, logging, warnings
+    import distlog.concurrency.reactor, distlog.concurrency.shielding, distlog.reads.sends, distlog.writes.writers
     warnings.filterwarnings("ignore", "coroutine .* was never awaited")
     logging.getLogger("asyncio").addFilter(lambda record: "Task was destroyed" not in record.msg)  # one that was half made
     # Python only reports an exception in a finalizer.
     arrived = []
     sys.unraisablehook = lambda event: arrived.append(1) if event.exc_type is KeyboardInterrupt else sys.__unraisablehook__(event)
-    distlog.reactor._MAX_WAIT = 0.02  # for which an interrupt can delay another thread
+    distlog.concurrency.reactor._MAX_WAIT = 0.02  # for which an interrupt can delay another thread
     # No handler runs at these, and the compiler leaves them outside all `try` blocks.
     MARKS = {dis.opmap.get(name) for name in ("NOP", "NOT_TAKEN", "JUMP_BACKWARD_NO_INTERRUPT")}
     other_thread = concurrent.futures.ThreadPoolExecutor(1)
@@ -87,7 +88,7 @@ def check_order(stored, steps, *names):
 def an_interrupted_send_holds_up_no_record_and_no_commit(server, _):
     stored, steps = sweep(server, "send", """
         def attempt(step):
-            loop = distlog.sends.Sends({}).enter()
+            loop = distlog.reads.sends.Sends({}).enter()
             yield lambda: producer.send(step)
             elsewhere(producer.send, f"{step} after").result()
             elsewhere(producer.flush)
@@ -102,7 +103,7 @@ def an_interrupted_send_holds_up_no_record_and_no_commit(server, _):
 @check
 def a_send_that_is_interrupted_while_it_starts_the_thread_leaves_one(server, _):
     stored, steps = sweep(server, "start", """
-        distlog.reactor._LINGER = 0
+        distlog.concurrency.reactor._LINGER = 0
         def attempt(step):
             client._reactor.join()
             yield lambda: producer.send(step)
@@ -119,7 +120,7 @@ def an_interrupted_send_of_asyncio_holds_up_no_record_and_no_commit(server, _):
         async def main():
             async with distlog.aio.Client() as client, client.producer(linger=0) as producer:
                 for step in itertools.count():
-                    loop = distlog.sends.Sends({}).enter()
+                    loop = distlog.reads.sends.Sends({}).enter()
                     was_interrupted = interrupts(lambda: next(producer.send(str(step)).__await__(), None), step, "opcode")
                     await producer.flush()
                     assert loop.is_settled, step
@@ -164,7 +165,7 @@ def a_send_that_is_interrupted_while_it_waits_for_room_forgets_no_record(server,
 @check
 def an_interrupted_call_stops_no_other_thread(server, stride):
     stored, steps = sweep(server, "call", """
-        distlog.writers._MAX_PRODUCE_CALLS = 1
+        distlog.writes.writers._MAX_PRODUCE_CALLS = 1
         def attempt(step):
             yield lambda: client.produce(step)
             elsewhere(client.produce, f"{step} after")
@@ -194,7 +195,7 @@ def an_interrupted_close_leaves_its_records_to_the_next_one(server, stride):
 @check
 def a_handler_inside_a_send_can_wait_for_its_own_record(server, _):
     stored, steps = sweep(server, "send-handler", """
-        distlog.reactor._LINGER = 0
+        distlog.concurrency.reactor._LINGER = 0
         def attempt(step):
             client._reactor.join()
             yield lambda: producer.send(step)
@@ -227,9 +228,9 @@ def a_handler_inside_a_call_can_wait_for_its_own_record(server, stride):
 @check
 def a_runtime_error_of_a_handler_is_not_taken_for_that_of_a_lock(server, _):
     sweep(server, "lock", """
-        lock = distlog.shielding.ThreadLock()
+        lock = distlog.concurrency.shielding.ThreadLock()
         def attempt(step):
-            yield lambda: lock.holding(lambda: lock.holding(distlog.shielding.start_thread, step, int, {}))
+            yield lambda: lock.holding(lambda: lock.holding(distlog.concurrency.shielding.start_thread, step, int, {}))
             assert not lock.is_mine, step
             elsewhere(lock.holding, int)
         sweep("opcode", attempt, kind=RuntimeError)

@@ -12,7 +12,7 @@ from unittest import mock
 
 import distlog
 import grpc
-from distlog import versions
+from distlog.resolver import versions
 from harness import checks, clusters, servers
 from harness.checks import HANG, equal, true
 from harness.clients import pythonlibrary

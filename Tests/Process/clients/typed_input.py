@@ -12,7 +12,7 @@ import sys
 from unittest import mock
 
 import grpc
-from distlog.settings import Settings
+from distlog.configuration.settings import Settings
 from harness import checks, servers
 from harness.checks import equal, true
 from harness.clients.stubs import log_pb2, log_pb2_grpc

@@ -12,7 +12,7 @@ import sys
 import types
 
 import distlog
-from distlog.administration import _replaces
+from distlog.admin.administration import _replaces
 from harness import checks, clusters, servers
 from harness.checks import HANG, equal, true
 from harness.storage.offlinetools import distlogd

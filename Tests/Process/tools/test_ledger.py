@@ -13,8 +13,8 @@ import grpc
 
 from distlog.groups.ledger import Ledger
 from distlog.groups.session import Session
-from distlog.messages import message
-from distlog.runtime import AsyncioRuntime
+from distlog.protocol.messages import message
+from distlog.concurrency.runtime import AsyncioRuntime
 from distlog.types import DistlogError, message_of
 from harness import checks
 from harness.checks import equal, true

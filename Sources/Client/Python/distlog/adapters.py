@@ -8,10 +8,10 @@ import re
 from typing import Any
 
 from . import aio
+from .admin.logs import LogInfo, LogOptions
 from .client import Client
-from .jobs import Delay
-from .logs import LogInfo, LogOptions
 from .types import DistlogError, Record
+from .writes.jobs import Delay
 
 _clients: dict[str, Client] = {}  # by their arguments
 _log: logging.Logger = logging.getLogger("distlog")

@@ -18,33 +18,36 @@ from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from contextlib import AsyncExitStack, aclosing
 from typing import TYPE_CHECKING, Any, Literal
 
-from . import forks, guards, jobs, topics
-from .administration import AdministrationCalls
-from .cluster import Cluster, trace_metadata
-from .consumer import Consumer
-from .erasures import ErasureCalls
+from . import topics
+from . import guards
+from .admin.administration import AdministrationCalls
+from .admin.erasures import ErasureCalls
+from .admin.logs import LogCalls
+from .admin.transactions import TransactionCalls
+from .admin.users import UserCalls
+from .concurrency import forks
+from .concurrency.runtime import AsyncioRuntime, Poller, Runtime
+from .configuration.settings import Settings
 from .groups.calls import GroupCalls, GroupOptions, config_of, start_of
 from .groups.session import Session
 from .histories import HistoryCalls
-from .jobs import Delay
-from .logs import LogCalls
 from .members.member import Member as Member
-from .messages import method
-from .producing import Producer as Producer
+from .protocol.messages import method
 from .queues import termination
 from .queues.calls import QueueCalls
 from .queues.job import Job
 from .queues.schedules import ScheduleCalls
 from .queues.session import QueueSession
-from .reading import Batch, Read, ReadOptions, locate, locate_in_topic
-from .runtime import AsyncioRuntime, Poller, Runtime
-from .sends import Relay
-from .settings import Settings
+from .reads.consumer import Consumer
+from .reads.reading import Batch, Read, ReadOptions, locate, locate_in_topic
+from .reads.sends import Relay
+from .resolver.cluster import Cluster, trace_metadata
 from .times import Seconds, seconds_of
-from .transactions import TransactionCalls
 from .types import Acknowledgement, Append, Cursor, DistlogError, Gap, OnLost, Record, Server as Server, Start, Stop, message_of
-from .users import UserCalls
-from .writers import Writer, Writers
+from .writes import jobs
+from .writes.jobs import Delay
+from .writes.producing import Producer as Producer
+from .writes.writers import Writer, Writers
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack

@@ -6,7 +6,7 @@ import functools
 from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
 from typing import Any, Concatenate, ParamSpec, Protocol, TypedDict, TypeVar
 
-from .reactor import Reactor
+from .concurrency.reactor import Reactor
 from .times import Seconds
 
 _Arguments = ParamSpec("_Arguments")

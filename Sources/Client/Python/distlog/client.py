@@ -19,19 +19,20 @@ from collections.abc import AsyncGenerator, AsyncIterator, Callable, Generator, 
 from contextlib import ExitStack, closing, suppress
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
 
-from . import aio, blocking, exiting, sends
-from .consumer import Consumer
-from .cursor_keeper import CursorKeeper
-from .futures import OffsetFuture
+from . import aio, blocking, exiting
+from .concurrency.reactor import Reactor
 from .groups.calls import GroupOptions
-from .jobs import Delay
 from .members.blocking_member import Member
 from .queues.job import Job
-from .reactor import Reactor
-from .reading import Batch, Read, ReadOptions
+from .reads import sends
+from .reads.consumer import Consumer
+from .reads.cursor_keeper import CursorKeeper
+from .reads.reading import Batch, Read, ReadOptions
 from .times import Seconds
 from .topics import Partitioner
 from .types import Cursor, Gap, OnLost, Record, Start, Stop
+from .writes.futures import OffsetFuture
+from .writes.jobs import Delay
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack

@@ -11,7 +11,7 @@ import traceback
 from collections.abc import Mapping
 from typing import Any
 
-from . import typed_text
+from .configuration import typed_text
 from .queues.job import Handler
 from .types import DistlogError
 from .worker import work

@@ -1,24 +1,24 @@
 """The public names of the package."""
 
 from . import aio
+from .admin.erasures import Erasure, ErasureResult
+from .admin.logs import LogInfo
+from .admin.status import AccessDecision, BucketStatus, BucketVerification, Checksum, ClusterStatus, Identity
+from .admin.transactions import OpenTransaction
+from .admin.users import AccessUpdate, Rule, UserInfo, random_password
 from .client import Client, Producer
-from .erasures import Erasure, ErasureResult
 from .groups.calls import GroupInfo
 from .guards import Guard
 from .histories import History
-from .logs import LogInfo
 from .members.blocking_member import Member
 from .members.interrupts import HandlerTimeout
 from .members.work import NeverRetry, RetryAfter, Work
 from .queues.calls import JobErrorSummary, JobInfo, QueueInfo
 from .queues.job import Job
 from .queues.schedules import ScheduleInfo
-from .reading import Batch
-from .status import AccessDecision, BucketStatus, BucketVerification, Checksum, ClusterStatus, Identity
-from .transactions import OpenTransaction
+from .reads.reading import Batch
 from .types import (NULL, Acknowledgement, Append, Conflict, Cursor, DistlogError, Gap, GuardStale, NotIndexed, PartitionOffset,
                     QueueFull, Record, Server, Tail)
-from .users import AccessUpdate, Rule, UserInfo, random_password
 from .worker import work
 
 __all__ = ["NULL", "AccessDecision", "AccessUpdate", "Acknowledgement", "Append", "Batch", "BucketStatus", "BucketVerification",

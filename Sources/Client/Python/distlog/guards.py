@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from typing import Any
 
-from .messages import message
+from .protocol.messages import message
 
 _Guard: Any = message("log.v1.Guard")
 

@@ -6,11 +6,11 @@ import time
 from collections.abc import Sequence
 from typing import Any
 
-from .cluster import Cluster
 from .codes import StatusCode
 from .guards import Guard, guard_of, terms_of
-from .messages import message
-from .reading import start_fields
+from .protocol.messages import message
+from .reads.reading import start_fields
+from .resolver.cluster import Cluster
 from .types import DistlogError, Record, Start, Tail, record_of
 
 _ConsumeRequest: Any = message("log.v1.ConsumeRequest")

@@ -14,11 +14,11 @@ from functools import partial
 from typing import Any
 
 from . import adapters
+from .admin.logs import LogInfo, LogOptions
 from .client import Client
-from .cluster import Cluster, is_temporary
-from .logs import LogInfo, LogOptions
-from .reading import Read, locate
-from .runtime import Condition
+from .concurrency.runtime import Condition
+from .reads.reading import Read, locate
+from .resolver.cluster import Cluster, is_temporary
 from .types import Acknowledgement, DistlogError, Record, record_of
 
 _COMPRESS_FROM: int = 16 << 10  # bytes

@@ -9,12 +9,12 @@ from contextlib import AbstractContextManager, suppress
 from dataclasses import KW_ONLY, dataclass, field
 from typing import Any, Literal, Union
 
-from . import denials
 from .codes import StatusCode
 from .guards import Guards, terms_of
-from .jobs import ID_HEADER, Delay, GivenId, checked_id
-from .messages import DecodeError, message
+from .protocol import denials
+from .protocol.messages import DecodeError, message
 from .times import check_nanoseconds, with_zone
+from .writes.jobs import ID_HEADER, Delay, GivenId, checked_id
 
 
 @dataclass(frozen=True)

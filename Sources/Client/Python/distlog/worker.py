@@ -14,7 +14,7 @@ from typing import Any, cast
 from . import aio
 from .blocking import ClientOptions
 from .client import Client
-from .cluster import is_temporary
+from .concurrency.shielding import start_daemon
 from .members.blocking_member import Member
 from .members.member import check_handler
 from .members.turn import check_result
@@ -22,7 +22,7 @@ from .members.watchdog import MAX_ABANDONED
 from .queues import termination
 from .queues.job import Handler, Job
 from .queues.shared_session import SharedSession
-from .shielding import start_daemon
+from .resolver.cluster import is_temporary
 from .times import Seconds, seconds_of
 from .types import DistlogError
 

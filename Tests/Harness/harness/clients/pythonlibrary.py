@@ -29,7 +29,7 @@ def client(cluster, kind=distlog.Client, **options):
 
 def patient():
     """For new clients that never give up an attempt because it is slow. Its outcome would be unknown to them."""
-    return unittest.mock.patch("distlog.cluster._FIRST_ATTEMPT", 3600)
+    return unittest.mock.patch("distlog.resolver.cluster._FIRST_ATTEMPT", 3600)
 
 
 def raises(kind, function, text=""):

@@ -15,8 +15,8 @@ LIBRARY = pathlib.Path(distlog.__file__).parents[1]
 # A script that runs in the background inherits an ignored SIGINT. The alarm ends a program that hangs.
 _PRELUDE = f"""
 import asyncio, gc, os, signal, sys, threading, time
-import distlog
-distlog.cluster._FIRST_CONTACT = 3600  # a test may hold the server
+import distlog.resolver.cluster
+distlog.resolver.cluster._FIRST_CONTACT = 3600  # a test may hold the server
 signal.signal(signal.SIGINT, signal.default_int_handler)
 signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGINT])
 signal.alarm({round(2 * HANG)})

@@ -17,11 +17,11 @@ from django.http import JsonResponse
 from django.urls import path
 from django.utils.asyncio import async_unsafe
 
-import distlog
+import distlog.resolver.cluster
 
 ARRIVALS = pathlib.Path(os.environ["ARRIVALS"])
 # A call that waits for a frozen server must let others run by itself, and not only between its attempts.
-distlog.cluster._FIRST_ATTEMPT = distlog.cluster._FIRST_CONTACT = 3600
+distlog.resolver.cluster._FIRST_ATTEMPT = distlog.resolver.cluster._FIRST_CONTACT = 3600
 client = distlog.Client()
 producer = client.producer()
 async_client = distlog.aio.Client()

@@ -8,7 +8,7 @@ import re
 from contextlib import aclosing
 from typing import NamedTuple
 
-from ..reading import locate
+from ..reads.reading import locate
 from ..types import DistlogError, Record
 from .broker import Broker
 

@@ -12,10 +12,11 @@ from urllib.parse import SplitResult, parse_qsl, quote, unquote, urlsplit
 
 from kombu.exceptions import ChannelError
 
-from .. import adapters, typed_text
+from .. import adapters
+from ..admin.logs import LogOptions
 from ..client import Client
-from ..cluster import is_temporary
-from ..logs import LogOptions
+from ..configuration import typed_text
+from ..resolver.cluster import is_temporary
 from ..types import DistlogError, Record
 
 _Value = TypeVar("_Value")

@@ -19,7 +19,7 @@ from kombu.transport import virtual
 
 from .. import adapters
 from ..client import Client
-from ..reactor import Reactor
+from ..concurrency.reactor import Reactor
 from ..types import DistlogError, Record
 from . import envelopes
 from .bindings import Binding, matches_topic

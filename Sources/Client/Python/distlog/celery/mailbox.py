@@ -9,8 +9,8 @@ from collections.abc import Callable
 from contextlib import aclosing
 from typing import Any
 
-from ..cluster import is_temporary
-from ..reading import locate
+from ..reads.reading import locate
+from ..resolver.cluster import is_temporary
 from ..types import DistlogError, Record, Start
 from .broker import Broker
 

@@ -11,8 +11,8 @@ from typing import Any
 from celery import signals  # type: ignore[import-untyped]
 from celery.worker import state  # type: ignore[import-untyped]
 
+from ..concurrency.reactor import Reactor
 from ..members.work import text_of
-from ..reactor import Reactor
 from .feed import Feed
 from .revocations import Revocations
 

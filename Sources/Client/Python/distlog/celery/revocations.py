@@ -12,7 +12,7 @@ from celery.utils.functional import maybe_list  # type: ignore[import-untyped]
 from celery.worker import state  # type: ignore[import-untyped]
 from kombu.serialization import prepare_accept_content
 
-from ..cluster import is_temporary
+from ..resolver.cluster import is_temporary
 from ..types import DistlogError
 from . import envelopes
 from .mailbox import Mailbox

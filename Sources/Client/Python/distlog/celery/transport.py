@@ -17,8 +17,8 @@ from kombu.transport import virtual
 
 from distlog_kombu import masked
 
-from .. import forks
 from ..client import Client
+from ..concurrency import forks
 from . import scheduled
 from .broker import as_kombu_errors, with_password, without_passwords
 from .channel import Channel

@@ -16,7 +16,7 @@ from typing import Any
 
 from django import db
 
-from ..cluster import is_temporary
+from ..resolver.cluster import is_temporary
 from ..types import DistlogError
 
 _log: logging.Logger = logging.getLogger("distlog")

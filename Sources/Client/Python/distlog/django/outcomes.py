@@ -13,8 +13,8 @@ from collections.abc import Iterable
 from typing import Any
 
 from ..client import Client
-from ..cluster import is_temporary
 from ..queues.calls import JobInfo
+from ..resolver.cluster import is_temporary
 from ..results import ResultStore
 from ..types import DistlogError
 from . import calls

@@ -9,10 +9,10 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Literal, TypedDict
 
-from ..cluster import Cluster
+from ..admin.status import copy_of
 from ..codes import StatusCode
-from ..reading import start_fields
-from ..status import copy_of
+from ..reads.reading import start_fields
+from ..resolver.cluster import Cluster
 from ..times import Seconds, seconds_of
 from ..types import DistlogError, Record, Start, Tail, names_of, record_of
 

@@ -11,14 +11,14 @@ from collections.abc import Callable, Collection, Coroutine
 from contextlib import suppress
 from typing import Any
 
-from ..cluster import Cluster, is_temporary
-from ..losses import check_has_run, loss_error
+from ..admin.transactions import TransactionWait
+from ..concurrency.runtime import Condition
 from ..members.base_session import BaseSession, process_name
 from ..members.threads import ThreadTaker
 from ..members.turn import Taker, Turn
 from ..members.work import name_of, naming, text_of
-from ..runtime import Condition
-from ..transactions import TransactionWait
+from ..reads.losses import check_has_run, loss_error
+from ..resolver.cluster import Cluster, is_temporary
 from ..types import DistlogError, Gap, Record, record_of
 from .calls import check_same, warn_of_unused_start
 from .ledger import MAX_UNCOMMITTED, Commit, Ledger, Slot

@@ -14,8 +14,8 @@ import time
 from collections.abc import Collection
 from contextlib import AbstractContextManager, nullcontext
 
-from ..cluster import Cluster
-from ..runtime import Runtime
+from ..concurrency.runtime import Runtime
+from ..resolver.cluster import Cluster
 from .interrupts import HandlerTimeout
 from .tracebacks import Tracebacks
 from .turn import Taker, Turn

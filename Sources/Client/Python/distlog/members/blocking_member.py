@@ -6,7 +6,7 @@ import weakref
 from collections.abc import Callable, Generator
 from typing import Any, Generic, cast
 
-from ..reactor import Reactor
+from ..concurrency.reactor import Reactor
 from ..times import Seconds
 from . import interrupts
 from .base_session import BaseSession

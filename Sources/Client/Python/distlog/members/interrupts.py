@@ -9,7 +9,7 @@ import threading
 import time
 from collections.abc import Callable
 
-from ..runtime import has_greenlets
+from ..concurrency.runtime import has_greenlets
 
 GRACE: float = 10.0  # seconds in which a thread that cannot be replaced has to come back
 _REPEAT: float = 2.0  # seconds between interruptions: a handler's cleanup may hang, too

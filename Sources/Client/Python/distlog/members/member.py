@@ -6,8 +6,8 @@ import inspect
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from typing import Any, Generic, cast
 
-from .. import forks
-from ..sends import Relay, Sends
+from ..concurrency import forks
+from ..reads.sends import Relay, Sends
 from ..times import Seconds, seconds_of
 from .base_session import BaseSession
 from .tasks import TaskPool, TaskTaker, guard_event_loop

@@ -9,8 +9,8 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from ..sends import Failures
-from ..shielding import start_daemon
+from ..concurrency.shielding import start_daemon
+from ..reads.sends import Failures
 from . import interrupts
 from .base_session import BaseSession
 from .turn import Turn, check_result

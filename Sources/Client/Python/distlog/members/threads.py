@@ -9,9 +9,9 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
-from ..losses import check_has_run
-from ..reactor import Reactor
-from ..sends import Failures, Sends
+from ..concurrency.reactor import Reactor
+from ..reads.losses import check_has_run
+from ..reads.sends import Failures, Sends
 from . import interrupts
 from .base_session import BaseSession
 from .turn import Turn

@@ -7,8 +7,8 @@ import sys
 from dataclasses import dataclass
 from typing import Protocol
 
-from ..losses import check_has_run
-from ..sends import Failures, Sends
+from ..reads.losses import check_has_run
+from ..reads.sends import Failures, Sends
 from .interrupts import HandlerTimeout
 from .lookahead import Lookahead
 from .tracebacks import Tracebacks

@@ -10,7 +10,7 @@ from collections.abc import Collection
 from typing import Protocol
 
 from ..codes import StatusCode
-from ..runtime import Runtime
+from ..concurrency.runtime import Runtime
 from ..types import DistlogError
 from . import interrupts
 from .turn import Taker, Turn

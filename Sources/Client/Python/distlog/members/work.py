@@ -7,12 +7,12 @@ import math
 from collections.abc import Callable, Collection, Mapping
 from typing import TYPE_CHECKING, Any
 
-from .. import jobs
-from ..jobs import Delay
-from ..sends import Sends
+from ..reads.sends import Sends
 from ..times import LEAST_TIMESTAMP, Seconds, seconds_of
 from ..topics import Partitioner, destination
 from ..types import DistlogError, Record, framed_size, headers_of
+from ..writes import jobs
+from ..writes.jobs import Delay
 
 if TYPE_CHECKING:
     from typing_extensions import TypeVar

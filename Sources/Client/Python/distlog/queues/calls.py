@@ -7,11 +7,11 @@ from collections.abc import AsyncIterator, Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, TypedDict
 
-from ..cluster import Cluster
-from ..jobs import checked_id
-from ..status import copy_of
+from ..admin.status import copy_of
+from ..resolver.cluster import Cluster
 from ..times import Seconds, seconds_of
 from ..types import DistlogError, Record, record_of
+from ..writes.jobs import checked_id
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack

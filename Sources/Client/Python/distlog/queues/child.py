@@ -16,10 +16,10 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from .. import forks
+from ..concurrency import forks
+from ..concurrency.runtime import AsyncioRuntime
 from ..members.tracebacks import Tracebacks
 from ..members.turn import Turn, check_result
-from ..runtime import AsyncioRuntime
 from ..types import Record
 from . import termination
 from .job import Handler, Job, Taken

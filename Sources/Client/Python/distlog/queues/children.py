@@ -11,7 +11,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from multiprocessing.process import BaseProcess
 
-from .. import forks
+from ..concurrency import forks
 from . import termination
 from .child import HEADER, Child
 from .job import Job, JobResult

@@ -9,11 +9,11 @@ import traceback
 from collections.abc import Callable
 from typing import Any
 
-from ..jobs import add_headers
+from ..concurrency.runtime import Runtime
 from ..members.work import NeverRetry, RetryAfter, Work, name_of, output_destination, text_of
-from ..messages import message
-from ..runtime import Runtime
+from ..protocol.messages import message
 from ..types import Record, message_of, record_of
+from ..writes.jobs import add_headers
 
 Taken: Any = message("log.v1.Job")
 JobResult: Any = message("log.v1.JobResult")

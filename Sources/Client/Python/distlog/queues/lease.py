@@ -9,13 +9,13 @@ import time
 from collections.abc import Callable, Coroutine, Iterable
 from typing import Any, Protocol, cast
 
-from ..cluster import is_temporary
+from ..concurrency.runtime import Runtime
 from ..groups.ledger import MAX_BYTES, MAX_RECORDS
 from ..members.member import MAX_BATCH
 from ..members.turn import Turn
 from ..members.watchdog import Watchdog
 from ..members.work import name_of, text_of
-from ..runtime import Runtime
+from ..resolver.cluster import is_temporary
 from ..types import DistlogError, Record
 from .job import Job
 

@@ -15,10 +15,10 @@ import time
 from contextlib import suppress
 from typing import IO, NamedTuple
 
-from ..cluster import Cluster
+from ..concurrency.reactor import Reactor
+from ..configuration.settings import Settings
 from ..members.base_session import process_name
-from ..reactor import Reactor
-from ..settings import Settings
+from ..resolver.cluster import Cluster
 from ..types import DistlogError
 from .calls import call
 

@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ..cluster import Cluster
-from ..status import copy_of
+from ..admin.status import copy_of
+from ..resolver.cluster import Cluster
 from ..times import Seconds, seconds_of
 from ..types import bytes_of
 from .calls import call

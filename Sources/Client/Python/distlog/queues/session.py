@@ -10,9 +10,9 @@ from collections.abc import Callable, Collection, Iterable
 from contextlib import AbstractContextManager, suppress
 from typing import Any
 
-from ..cluster import Cluster, is_temporary
 from ..members.base_session import BaseSession, process_name
 from ..members.turn import Taker, Turn
+from ..resolver.cluster import Cluster, is_temporary
 from ..types import DistlogError, Record
 from . import termination
 from .calls import call

@@ -8,8 +8,8 @@ from collections.abc import Callable
 from contextlib import AbstractContextManager, suppress
 from typing import Any
 
-from ..cluster import Cluster
 from ..members.turn import Taker
+from ..resolver.cluster import Cluster
 from ..types import Record
 from . import termination
 from .job import Job

@@ -20,9 +20,9 @@ from contextlib import contextmanager, suppress
 from typing import Any, Protocol
 
 from .. import exiting
+from ..concurrency.runtime import AsyncioRuntime, Poller, Runtime, has_greenlets
+from ..concurrency.shielding import start_daemon
 from ..members.turn import Turn
-from ..runtime import AsyncioRuntime, Poller, Runtime, has_greenlets
-from ..shielding import start_daemon
 
 SIGNALS: tuple[int, int] = (signal.SIGINT, signal.SIGTERM)
 _POLL: float = 0.05  # seconds, as are the next three

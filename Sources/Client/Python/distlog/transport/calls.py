@@ -10,8 +10,8 @@ from collections.abc import Callable
 from typing import Any
 
 from ..codes import StatusCode
-from ..messages import DecodeError, method
-from ..runtime import Condition, Timer, resolve
+from ..concurrency.runtime import Condition, Timer, resolve
+from ..protocol.messages import DecodeError, method
 from ..types import DistlogError, error_of
 from .channels import Channel
 from .connection import Connection

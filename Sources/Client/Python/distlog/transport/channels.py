@@ -5,10 +5,10 @@ from __future__ import annotations
 import time
 from typing import Any
 
-from .. import forks
 from ..codes import StatusCode
-from ..runtime import Condition, Poller, Runtime
-from ..settings import Settings
+from ..concurrency import forks
+from ..concurrency.runtime import Condition, Poller, Runtime
+from ..configuration.settings import Settings
 from ..types import DistlogError
 from .connection import Connection
 from .routes import Address, Route

@@ -10,9 +10,9 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 
-from .. import forks
 from ..codes import StatusCode
-from ..runtime import Poller
+from ..concurrency import forks
+from ..concurrency.runtime import Poller
 from . import names
 from .http2 import ProtocolError, Session
 from .routes import Address, Route

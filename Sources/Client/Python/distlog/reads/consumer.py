@@ -7,12 +7,12 @@ from collections.abc import AsyncGenerator, Iterator
 from contextlib import aclosing
 from typing import Any
 
+from ..times import Seconds, seconds_of
+from ..types import DistlogError, Record
 from .cursor_client import CursorClient
 from .cursor_keeper import CursorKeeper
 from .reading import Read
 from .sends import Sends
-from .times import Seconds, seconds_of
-from .types import DistlogError, Record
 
 
 class Consumer:

@@ -9,10 +9,10 @@ import threading
 from collections.abc import Callable, Generator
 from typing import Any
 
-from . import forks
-from .reactor import Reactor
-from .sends import Sent
-from .times import Seconds, seconds_of
+from ..concurrency import forks
+from ..concurrency.reactor import Reactor
+from ..reads.sends import Sent
+from ..times import Seconds, seconds_of
 from .waiters import Waiters
 
 _Event = tuple[Callable[["OffsetFuture"], object], bool]

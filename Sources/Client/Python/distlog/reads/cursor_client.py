@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Protocol
 
-from .cluster import Cluster
-from .types import Cursor, Start
+from ..resolver.cluster import Cluster
+from ..types import Cursor, Start
 
 
 class CursorClient(Protocol):

@@ -9,11 +9,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, TypedDict
 
-from .cluster import Cluster, is_temporary
-from .codes import StatusCode
-from .times import Seconds, seconds_of
+from ..codes import StatusCode
+from ..resolver.cluster import Cluster, is_temporary
+from ..times import Seconds, seconds_of
+from ..types import DistlogError, Record, bytes_of, nanoseconds, record_of
 from .transactions import OpenTransaction, transaction_of
-from .types import DistlogError, Record, bytes_of, nanoseconds, record_of
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack

@@ -9,9 +9,9 @@ import string
 from dataclasses import asdict, dataclass
 from typing import Any
 
-from .cluster import Cluster
+from ..resolver.cluster import Cluster
+from ..times import Seconds, seconds_of
 from .status import copy_of
-from .times import Seconds, seconds_of
 
 _SERVICE: str = "/log.v1.Users/"
 _log: logging.Logger = logging.getLogger("distlog")

@@ -7,11 +7,11 @@ from collections.abc import AsyncGenerator
 from contextlib import closing
 from typing import Any
 
-from .cluster import GET_SERVERS, Cluster, is_temporary
-from .codes import StatusCode
-from .messages import message
+from ..codes import StatusCode
+from ..protocol.messages import message
+from ..resolver.cluster import GET_SERVERS, Cluster, is_temporary
+from ..types import DistlogError, Server
 from .status import AccessDecision, BucketVerification, Checksum, ClusterStatus, Identity, copy_of, status_of
-from .types import DistlogError, Server
 
 # For how many seconds a server may wait for its store.
 _STORE_WAIT: float = 60

@@ -7,9 +7,9 @@ import logging
 from collections.abc import Callable
 from typing import Any
 
-from .codes import StatusCode
-from .runtime import Runtime
-from .types import DistlogError, Gap, OnLost
+from ..codes import StatusCode
+from ..concurrency.runtime import Runtime
+from ..types import DistlogError, Gap, OnLost
 
 _log: logging.Logger = logging.getLogger("distlog")
 

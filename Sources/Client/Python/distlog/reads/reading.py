@@ -9,14 +9,14 @@ from contextlib import aclosing, closing
 from dataclasses import dataclass
 from typing import Any, TypedDict
 
-from . import topics
-from .cluster import SILENCE, Cluster, is_temporary
-from .codes import StatusCode
-from .guards import Guard, guard_of, terms_of
+from .. import topics
+from ..admin.transactions import TransactionWait
+from ..codes import StatusCode
+from ..guards import Guard, guard_of, terms_of
+from ..protocol.messages import DecodeError, message
+from ..resolver.cluster import SILENCE, Cluster, is_temporary
+from ..types import DistlogError, Gap, OnLost, Record, Start, Stop, Tail, bytes_of, names_of, nanoseconds, record_of
 from .losses import await_losses, loss_error, report_losses
-from .messages import DecodeError, message
-from .transactions import TransactionWait
-from .types import DistlogError, Gap, OnLost, Record, Start, Stop, Tail, bytes_of, names_of, nanoseconds, record_of
 
 _ConsumeRequest = message("log.v1.ConsumeRequest")
 _OF_ONE_LOG: bytes = b"\0"  # begins the position in a single log, before the fields of a request; none of the servers does

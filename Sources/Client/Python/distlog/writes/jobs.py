@@ -8,7 +8,7 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
-from .times import LEAST_TIMESTAMP, Seconds, seconds_of, with_zone
+from ..times import LEAST_TIMESTAMP, Seconds, seconds_of, with_zone
 
 Delay = Seconds
 """How long a job waits: seconds, or a timedelta."""

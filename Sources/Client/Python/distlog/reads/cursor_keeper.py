@@ -10,14 +10,15 @@ import socket
 from collections import deque
 from typing import Any
 
-from . import forks, topics
-from .cluster import Cluster, is_temporary
-from .codes import StatusCode
+from .. import topics
+from ..codes import StatusCode
+from ..concurrency import forks
+from ..concurrency.runtime import Semaphore
+from ..resolver.cluster import Cluster, is_temporary
+from ..types import Cursor, DistlogError
 from .cursor_client import CursorClient
 from .reading import Read, locate_in_topic
-from .runtime import Semaphore
 from .sends import Sends
-from .types import Cursor, DistlogError
 
 _log: logging.Logger = logging.getLogger("distlog")
 

@@ -18,7 +18,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from .reactor import Reactor
+from ..concurrency.reactor import Reactor
 
 _Future = concurrent.futures.Future[int]
 Subscribe = Callable[[Callable[[_Future], object]], Callable[[], object]]

@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from .cluster import Cluster, is_temporary
-from .codes import StatusCode
-from .guards import terms_of
-from .types import DistlogError
+from ..codes import StatusCode
+from ..guards import terms_of
+from ..resolver.cluster import Cluster, is_temporary
+from ..types import DistlogError
 
 _LONGEST_ERASURE: float = 86_400  # seconds, besides the timeout. A log without an index is read completely
 

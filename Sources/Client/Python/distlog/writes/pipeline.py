@@ -7,10 +7,10 @@ from collections import deque
 from dataclasses import dataclass
 from typing import Any
 
-from .cluster import Cluster, leaves_doubt
-from .transport.calls import Call
-from .transport.streams import CODES
-from .types import DistlogError
+from ..resolver.cluster import Cluster, leaves_doubt
+from ..transport.calls import Call
+from ..transport.streams import CODES
+from ..types import DistlogError
 
 
 @dataclass

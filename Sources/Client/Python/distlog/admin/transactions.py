@@ -7,7 +7,7 @@ import time
 from dataclasses import dataclass
 from typing import Any
 
-from .cluster import Cluster
+from ..resolver.cluster import Cluster
 
 
 @dataclass(frozen=True)

@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, TypeVar
 
-from . import denials
-from .cluster import Cluster
-from .codes import StatusCode
-from .messages import message
-from .runtime import Semaphore
-from .types import Acknowledgement, DistlogError, acknowledgement_of
+from ..codes import StatusCode
+from ..concurrency.runtime import Semaphore
+from ..protocol import denials
+from ..protocol.messages import message
+from ..resolver.cluster import Cluster
+from ..types import Acknowledgement, DistlogError, acknowledgement_of
 
 _Value = TypeVar("_Value")
 _ProduceRequest = message("log.v1.ProduceRequest")

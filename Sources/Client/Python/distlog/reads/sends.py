@@ -22,9 +22,9 @@ from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any, ClassVar, Protocol
 
-from .codes import StatusCode
-from .runtime import Condition, Poller, Runtime
-from .types import DistlogError
+from ..codes import StatusCode
+from ..concurrency.runtime import Condition, Poller, Runtime
+from ..types import DistlogError
 
 Failures = dict["Sent", tuple[Exception, object]]
 """The failed records whose error one loop has not seen, each with that error and its producer."""

@@ -9,9 +9,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from .codes import StatusCode
-from .messages import Message
-from .types import DistlogError
+from ..codes import StatusCode
+from ..protocol.messages import Message
+from ..types import DistlogError
 
 LEVEL: int = 12
 FLOOR: int = 11  # a cluster of this level has no server before 2.0

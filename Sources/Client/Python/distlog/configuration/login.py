@@ -10,8 +10,8 @@ import re
 import time
 from collections.abc import Mapping, Sequence
 
+from ..protocol.denials import USER_NAME
 from . import typed_text
-from .denials import USER_NAME
 
 _CHECK_INTERVAL: float = 1.0  # seconds
 _MAX_BYTES: int = 1024

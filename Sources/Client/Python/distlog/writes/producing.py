@@ -15,15 +15,18 @@ from collections.abc import Callable, Iterable
 from contextlib import closing, suppress
 from typing import Any, Protocol
 
-from . import forks, jobs, sends, topics
-from .cluster import Cluster, in_doubt
-from .codes import StatusCode
+from .. import topics
+from ..codes import StatusCode
+from ..concurrency import forks
+from ..concurrency.runtime import Condition, Poller
+from ..reads import sends
+from ..resolver.cluster import Cluster, in_doubt
+from ..times import Seconds, seconds_of
+from ..types import Acknowledgement, DistlogError, PartitionOffset, Record, acknowledgement_of, framed_size
+from . import jobs
 from .futures import AsyncOffsetFuture
 from .jobs import Delay
 from .pipeline import Pending, Pipeline
-from .runtime import Condition, Poller
-from .times import Seconds, seconds_of
-from .types import Acknowledgement, DistlogError, PartitionOffset, Record, acknowledgement_of, framed_size
 from .writers import Writer, is_fault_of_a_record
 
 _MAX_BATCH_BYTES, _MAX_BATCH_RECORDS = 1 << 20, 10_000

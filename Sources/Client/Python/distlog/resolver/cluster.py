@@ -10,16 +10,17 @@ import weakref
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from typing import Any, Protocol
 
-from . import typed_text, versions
-from .codes import StatusCode
-from .messages import method
+from ..codes import StatusCode
+from ..concurrency.runtime import Condition, Runtime
+from ..configuration import typed_text
+from ..configuration.settings import Settings
+from ..protocol.messages import method
+from ..transport.calls import Call
+from ..transport.channels import Channels
+from ..transport.connection import Connection
+from ..types import DistlogError
+from . import versions
 from .pace import Pace
-from .runtime import Condition, Runtime
-from .settings import Settings
-from .transport.calls import Call
-from .transport.channels import Channels
-from .transport.connection import Connection
-from .types import DistlogError
 
 GET_SERVERS = "/log.v1.Log/GetServers"
 SILENCE = 2.0  # seconds without a message after which a read goes to another server, on a fast network

@@ -1,0 +1,1 @@
+"""Calls that describe or change the cluster, its logs and its users."""

@@ -1,0 +1,1 @@
+"""Where a client gets its servers, certificates and passwords."""

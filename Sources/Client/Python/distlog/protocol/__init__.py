@@ -1,0 +1,1 @@
+"""The messages of distlog's API."""

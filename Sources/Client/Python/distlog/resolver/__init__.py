@@ -1,0 +1,1 @@
+"""Finds the servers of a cluster, and repeats calls until one answers."""

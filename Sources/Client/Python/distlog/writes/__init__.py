@@ -1,0 +1,1 @@
+"""Single writes and producers."""
