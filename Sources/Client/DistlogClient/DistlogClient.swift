@@ -18,8 +18,8 @@ internal import RPC
 public final class DistlogClient: Sendable {
   /// The servers, certificates and timeout that this client was created with.
   public let configuration: ClientConfiguration
-  let seeds: Seeds
-  var warnings: Warnings { seeds.warnings }
+  let resolver: Resolver
+  var warnings: Warnings { resolver.warnings }
   /// The time limit of the last wait that was reported. The calls of one operation share their limit.
   private let reportedLimit: Monitor<ContinuousClock.Instant?> = Monitor(nil)
   let idleProducers: Monitor<[CallProducer]> = Monitor([])
@@ -27,7 +27,7 @@ public final class DistlogClient: Sendable {
   /// Creates a client. Reads the certificate files, but does not connect yet.
   public init(_ configuration: ClientConfiguration) throws(DistlogError) {
     // This event loop never shuts down, so that calls during or after `close` still complete, with an error.
-    seeds = try Seeds(configuration, on: MultiThreadedEventLoopGroup.singleton.next())
+    resolver = try Resolver(configuration, on: MultiThreadedEventLoopGroup.singleton.next())
     self.configuration = configuration
   }
 
@@ -50,7 +50,7 @@ public final class DistlogClient: Sendable {
 
   /// Closes the connections. Pending calls fail with the reason CLOSED; for writes, `isOutcomeUnknown` says whether the
   /// records may be in the log.
-  public func close() async { await seeds.close() }
+  public func close() async { await resolver.close() }
 
   // MARK: - Records
 
@@ -104,7 +104,7 @@ public final class DistlogClient: Sendable {
 
   /// Number of reads that were begun at each server, by address.
   package func readsByServer() async -> [String: Int] {
-    Dictionary(uniqueKeysWithValues: await seeds.reads.map { ("\($0)", $1) })
+    Dictionary(uniqueKeysWithValues: await resolver.reads.map { ("\($0)", $1) })
   }
 
   // MARK: - Logs and servers
@@ -179,16 +179,16 @@ public final class DistlogClient: Sendable {
     let limit = ContinuousClock.now + configuration.timeout
     var asked = 0
     while true {
-      let channel = try await seeds.any(before: limit)
+      let channel = try await resolver.any(before: limit)
       var done: UInt64 = 0
       do {
-        let maxSilence = configuration.timeout / (asked < (await seeds.others) ? 2 : 1)
+        let maxSilence = configuration.timeout / (asked < (await resolver.others) ? 2 : 1)
         return try await backup(
           request, on: channel, maxSilence: maxSilence, isolation: actor, &done, progress, sink)
       } catch let error as DistlogError
         where done == 0 && (error.mayRetryRead || error.code == "DATA_LOSS")
       {
-        let others = await seeds.moveOn(from: channel, error)
+        let others = await resolver.moveOn(from: channel, error)
         if !error.awaitsPassword { asked += 1 }
         guard asked <= others, .now < limit else { throw error }
       }
@@ -249,7 +249,7 @@ public final class DistlogClient: Sendable {
       try await self.initProducer("", before: limit)
     }
     return ProduceStream(
-      seeds, on: seeds.eventLoop, as: identity, orAs: isRenewable ? newIdentity : nil,
+      resolver, on: resolver.eventLoop, as: identity, orAs: isRenewable ? newIdentity : nil,
       maxInFlight: maxInFlight, timeout: configuration.timeout)
   }
 
@@ -294,7 +294,8 @@ public final class DistlogClient: Sendable {
     while true {
       let channel: RPCChannel
       do {
-        channel = try await seeds.leader(before: lastStart, retries: isRepeatable || doubt != nil)
+        channel = try await resolver.leader(
+          before: lastStart, retries: isRepeatable || doubt != nil)
       } catch {
         // If the time is over, throw the error of the last attempt, which says more than "timed out".
         throw doubt ?? (error.code == "DEADLINE_EXCEEDED" ? refusal ?? error : error)
@@ -309,7 +310,7 @@ public final class DistlogClient: Sendable {
         // The leader recognizes a repeat before it checks guards, so no earlier attempt is in the log.
         if error.failure.reason == .conflict { throw error.failure }
         guard error.failure.isTransient else { throw doubt ?? error.failure }
-        await seeds.recordFailure(error.failure, from: channel)
+        await resolver.recordFailure(error.failure, from: channel)
         // The last attempts are too short to meet the bucket's failure again.
         if !(isRepeatable && error.failure.meansSilence) || refusal?.unreadableObject == nil {
           refusal = error.failure
@@ -328,15 +329,15 @@ public final class DistlogClient: Sendable {
   ) async throws(DistlogError) {
     let notice = noticeOfWaiting(until: limit)
     defer { notice?.cancel() }
-    try await seeds.awaitLeader(before: limit)
+    try await resolver.awaitLeader(before: limit)
   }
 
   private func noticeOfWaiting(until limit: ContinuousClock.Instant) -> Task<Void, any Error>? {
     guard configuration.onWaiting != nil else { return nil }
-    return Task { [seeds, reportedLimit] in
+    return Task { [resolver, reportedLimit] in
       try await Task.sleep(for: ProduceStream.waitNoticeDelay)
       guard reportedLimit.read({ exchange(&$0, with: limit) }) != limit else { return }
-      await seeds.reportWait(upTo: limit - .now)
+      await resolver.reportWait(upTo: limit - .now)
     }
   }
 
@@ -348,7 +349,7 @@ public final class DistlogClient: Sendable {
     if configuration.servers.count > 1 {
       // The leader itself waits 0.6 s for a server that hangs.
       let hedgeDelay = max(configuration.timeout / 4, min(configuration.timeout * 0.8, .seconds(1)))
-      if let channel = try? await seeds.leader(before: .now + hedgeDelay, retries: false),
+      if let channel = try? await resolver.leader(before: .now + hedgeDelay, retries: false),
         let answer: Response = try? await call(
           method.path, request, on: channel, timeout: hedgeDelay),
         isGood(answer)
@@ -360,7 +361,7 @@ public final class DistlogClient: Sendable {
   }
 
   package func session(_ options: ConsumeOptions) -> ConsumeSession {
-    ConsumeSession(options, seeds: seeds, timeout: configuration.timeout)
+    ConsumeSession(options, resolver: resolver, timeout: configuration.timeout)
   }
 
   /// Sends a read-only request to one server after the other, until `isGood` accepts a response. If it accepts none,
@@ -374,7 +375,7 @@ public final class DistlogClient: Sendable {
     while true {
       let channel: RPCChannel
       do {
-        channel = try await seeds.any(before: limit)
+        channel = try await resolver.any(before: limit)
       } catch {
         if let first { return first }
         throw error
@@ -383,7 +384,7 @@ public final class DistlogClient: Sendable {
       do {
         let timeLeft = limit - .now
         // If there is another server to try, give this one only half of the time, as it may hang.
-        let timeout = asked < (await seeds.others) ? timeLeft / 2 : timeLeft
+        let timeout = asked < (await resolver.others) ? timeLeft / 2 : timeLeft
         let answer: Response = try await call(method.path, request, on: channel, timeout: timeout)
         if isGood(answer) { return answer }
         first = first ?? answer
@@ -391,7 +392,7 @@ public final class DistlogClient: Sendable {
         guard error.failure.mayRetryRead else { throw error.failure }
         failure = error.failure
       }
-      var others = await seeds.moveOn(from: channel, failure)
+      var others = await resolver.moveOn(from: channel, failure)
       // With a single configured server, return its response even if `isGood` rejects it: the user asked that server.
       if first != nil { others = min(others, configuration.servers.count - 1) }
       if failure?.awaitsPassword != true { asked += 1 }
@@ -413,7 +414,7 @@ public final class DistlogClient: Sendable {
       LogMethod(path: path).map { $0.appends || $0.row.effect == .changesAccess } ?? false
     }
     do throws(DistlogError) {
-      try await seeds.admit(request, to: path, before: .now + timeout)
+      try await resolver.admit(request, to: path, before: .now + timeout)
     } catch {
       throw CallFailure(failure: error, outcome: .notWritten)
     }

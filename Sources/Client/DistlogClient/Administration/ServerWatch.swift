@@ -33,7 +33,7 @@ extension DistlogClient {
     var reported: ServerList?
     var limit = ContinuousClock.now + configuration.timeout
     while true {
-      let channel = try await seeds.any(
+      let channel = try await resolver.any(
         before: limit, retries: reported != nil, endsAtOtherCluster: true)
       var hasAnswered = false
       do {
@@ -50,7 +50,7 @@ extension DistlogClient {
         let failure = DistlogError(error)
         if hasAnswered { limit = .now + configuration.timeout }
         guard failure.mayRetryRead || failure.isTokenExpired, .now < limit else { throw failure }
-        _ = await seeds.moveOn(from: channel, failure)
+        _ = await resolver.moveOn(from: channel, failure)
       } catch let error as ProtobufError {
         throw DistlogError.malformedResponse(GetServersResponse.descriptorName, error)
       }

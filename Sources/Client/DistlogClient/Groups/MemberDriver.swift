@@ -307,7 +307,7 @@ final class MemberDriver: Sendable {
         let failure = DistlogError(error)
         guard failure.isTransient else { throw failure }
         state.read { $0.reader = nil }
-        _ = await client.seeds.moveOn(from: channel, failure)
+        _ = await client.resolver.moveOn(from: channel, failure)
         try? await Task.sleep(for: failure.retryAfter ?? .milliseconds(50))
         guard .now < limit, !Task.isCancelled else { throw failure }
         continue
@@ -320,7 +320,7 @@ final class MemberDriver: Sendable {
     -> RPCChannel
   {
     if let channel = state.read({ $0.reader }) { return channel }
-    let channel = try await client.seeds.reader(before: limit)
+    let channel = try await client.resolver.reader(before: limit)
     state.read { $0.reader = channel }
     return channel
   }

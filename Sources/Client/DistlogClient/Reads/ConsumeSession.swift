@@ -19,8 +19,8 @@ package final class ConsumeSession {
     var lacksLeader: Bool = false
   }
 
-  private let seeds: Seeds
-  var warnings: Warnings { seeds.warnings }
+  private let resolver: Resolver
+  var warnings: Warnings { resolver.warnings }
   private let timeout: Duration
   /// What is left to read. It changes when the log turns out to be a topic.
   package private(set) var options: ConsumeOptions
@@ -49,12 +49,12 @@ package final class ConsumeSession {
   /// For a read that stops: heartbeats name the transaction that it waits for, so a long timeout must not delay them.
   private static let maxHeartbeatInterval: Duration = .seconds(2)
 
-  init(_ options: ConsumeOptions, seeds: Seeds, timeout: Duration) {
+  init(_ options: ConsumeOptions, resolver: Resolver, timeout: Duration) {
     self.options = options
     if options.logs.isEmpty, !options.position.isEmpty { self.options.readsAllPartitions = true }
     if options.isBackward, options.stop == .never { self.options.stop = .end }
     if options.wantsGuard { self.options.isLinearizable = true }
-    self.seeds = seeds
+    self.resolver = resolver
     self.timeout = timeout
   }
 
@@ -163,7 +163,7 @@ package final class ConsumeSession {
 
   /// Makes the read continue at another server. If all are stalled, it moves on with each heartbeat.
   private func leaveStalledServer(isolation actor: isolated (any Actor)?) async {
-    guard options.reconnects, let channel, await seeds.moveOn(from: channel, nil) > 0 else {
+    guard options.reconnects, let channel, await resolver.moveOn(from: channel, nil) > 0 else {
       return
     }
     // The read has got all that was acknowledged before it began, and there may be no leader to ask.
@@ -201,7 +201,7 @@ package final class ConsumeSession {
     // Without a channel, the servers refused the token also for a new call.
     let needsToken = error.awaitsCredentials && channel == nil
     if let channel {
-      let others = await seeds.moveOn(from: channel, error)
+      let others = await resolver.moveOn(from: channel, error)
       // If the only known server is not a member, retrying does not help.
       guard others > 0 || error.reason != .notMember else { throw error }
       outage.failures += 1
@@ -218,7 +218,7 @@ package final class ConsumeSession {
     guard timeLeft > pause else { throw error }
     if needsToken, !outage.isWaitReported {
       outage.isWaitReported = true
-      await seeds.reportWait(upTo: timeLeft)
+      await resolver.reportWait(upTo: timeLeft)
     } else if !error.awaitsCredentials, !skips, !outage.isReported {
       outage.isReported = true
       onReconnect?(error, options.start)
@@ -241,11 +241,11 @@ package final class ConsumeSession {
     awaitsPosition = resolvesNames && options.readsSeveral
     var channel: RPCChannel
     if options.hasOnlyNames {
-      channel = try await seeds.leaderAmongMembers(before: limit)
+      channel = try await resolver.leaderAmongMembers(before: limit)
     } else if staysAtLeader {
-      channel = try await seeds.leader(before: limit, retries: false)
+      channel = try await resolver.leader(before: limit, retries: false)
     } else {
-      channel = try await seeds.reader(before: limit)
+      channel = try await resolver.reader(before: limit)
     }
     self.channel = channel
     hasConnected = true
@@ -262,7 +262,7 @@ package final class ConsumeSession {
         options.logID = try await Self.position(of: options, on: channel, timeout: maxSilence).logID
         options.hadOnePartition = true
       }
-      channel = try await seeds.reader(before: limit)
+      channel = try await resolver.reader(before: limit)
       self.channel = channel
     }
     var heartbeat: Duration = maxSilence / Self.heartbeatsPerSilence
@@ -272,7 +272,7 @@ package final class ConsumeSession {
     if !request.keyFilter.isEmpty {
       request.keys.append(exchange(&request.keyFilter, with: []))
     }
-    try await seeds.admit(request.serialized(), to: LogMethod.consumeStream.path, before: limit)
+    try await resolver.admit(request.serialized(), to: LogMethod.consumeStream.path, before: limit)
     let stream = ConsumeStream(
       request, on: channel, maxSilence: maxSilence,
       maxTransactionWait: options.asksForGuard ? timeout : nil,

@@ -53,8 +53,8 @@ enum ClusterSurvey {
       .configuration, reason: .clusterMismatch,
       "the servers belong to different clusters: " + places.joined(separator: ", "),
       hint:
-        "list servers of one cluster only. Each `distlogd restore`, and a first start without join.seeds, makes a cluster of its own: "
-        + "keep the one that has the history, move the others' data folders aside, and start them with its servers in join.seeds. "
+        "list servers of one cluster only. Each `distlogd restore`, and a first start without join.resolver, makes a cluster of its own: "
+        + "keep the one that has the history, move the others' data folders aside, and start them with its servers in join.resolver. "
         + "If they have records of their own, copy those first: docs/operations.md#the-cluster-is-split"
     )
   }

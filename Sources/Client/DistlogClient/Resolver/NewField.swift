@@ -49,7 +49,7 @@ struct NewField: Sendable {
   }
 }
 
-extension Seeds {
+extension Resolver {
   /// Throws FEATURE_LEVEL if the request sets a field that a server of the cluster may ignore.
   nonisolated func admit(
     _ request: [UInt8], to path: String, before limit: ContinuousClock.Instant

@@ -65,7 +65,7 @@ package final class ProduceStream: @unchecked Sendable {
   /// The same for batches with a partitioner, of which servers remember fewer.
   static let maxRepeatableKeyed: Int = 32
 
-  private let seeds: Seeds
+  private let resolver: Resolver
   private let eventLoop: any EventLoop
   private let newIdentity: NewIdentity?
   private let maxInFlight: Int
@@ -103,10 +103,10 @@ package final class ProduceStream: @unchecked Sendable {
   ///   - newIdentity: requests a new producer id if the servers have forgotten `identity`; nil to fail instead.
   ///   - timeout: the maximum wait for the next acknowledgement while batches are pending.
   init(
-    _ seeds: Seeds, on eventLoop: any EventLoop, as identity: Identity?,
+    _ resolver: Resolver, on eventLoop: any EventLoop, as identity: Identity?,
     orAs newIdentity: NewIdentity? = nil, maxInFlight: Int, timeout: Duration
   ) {
-    self.seeds = seeds
+    self.resolver = resolver
     self.eventLoop = eventLoop
     self.identity = identity
     self.newIdentity = newIdentity
@@ -294,7 +294,7 @@ extension ProduceStream {
     if !hasReported, silence > TimeAmount(Self.waitNoticeDelay) {
       hasReported = true
       let longest = Duration.nanoseconds((timeout - silence).nanoseconds)
-      Task { [seeds] in await seeds.reportWait(upTo: longest) }
+      Task { [resolver] in await resolver.reportWait(upTo: longest) }
     }
     // While connecting, wait for the result: the attempt has the same time limit, and its error says more.
     if silence > timeout, !isConnecting {
@@ -348,7 +348,7 @@ extension ProduceStream: ClientCallHandler {
       return end(failure)
     }
     if pending.isEmpty, let channel {
-      Task { [seeds] in await seeds.recordFailure(failure, from: channel) }
+      Task { [resolver] in await resolver.recordFailure(failure, from: channel) }
     } else {
       lastFailure = failure
     }
@@ -367,12 +367,12 @@ extension ProduceStream {
     let timeLeft = timeout - (.now() - dueSince)
     let limit = ContinuousClock.now + .nanoseconds(timeLeft.nanoseconds)
     let newIdentity = isIdentityUnknown ? newIdentity : nil
-    Task { [seeds, eventLoop, channel, lastFailure] in
+    Task { [resolver, eventLoop, channel, lastFailure] in
       let found: Result<(RPCChannel, Identity?), DistlogError>
       do throws(DistlogError) {
-        if let lastFailure, let channel { await seeds.recordFailure(lastFailure, from: channel) }
+        if let lastFailure, let channel { await resolver.recordFailure(lastFailure, from: channel) }
         let identity = try await newIdentity?(limit)
-        found = .success((try await seeds.leader(before: limit, retries: true), identity))
+        found = .success((try await resolver.leader(before: limit, retries: true), identity))
       } catch {
         found = .failure(error)
       }
@@ -403,8 +403,8 @@ extension ProduceStream {
   private func probe() {
     guard identity != nil, let channel, call != nil, !isProbing else { return }
     isProbing = true
-    Task { [seeds, eventLoop] in
-      let isElsewhere = await seeds.leadsElsewhere(than: channel)
+    Task { [resolver, eventLoop] in
+      let isElsewhere = await resolver.leadsElsewhere(than: channel)
       eventLoop.execute {
         self.isProbing = false
         guard isElsewhere, self.channel === channel, self.call != nil else { return }

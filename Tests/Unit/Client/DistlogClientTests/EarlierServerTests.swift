@@ -40,7 +40,7 @@ import enum CommitLog.FeatureLevel
     }
     let lists = RPCMethod(path: LogMethod.listLogs.path, shape: .unary) { _ in Ending(.ok) }
     try await ScriptedServer.with([getServers, lists]) { client in
-      client.seeds.newFields.read {
+      client.resolver.newFields.read {
         $0 = [
           NewField("prefixes", in: ["ListLogs"], at: [1]),
           NewField("limits", in: ["ConsumeStream"], at: [32]),
@@ -88,9 +88,9 @@ import enum CommitLog.FeatureLevel
       return Ending(.ok, after: list.serialized())
     }
     try await ScriptedServer.with([getServers]) { client in
-      client.seeds.newFields.read { $0 = [NewField("erasures", in: ["Erase"], at: [])] }
+      client.resolver.newFields.read { $0 = [NewField("erasures", in: ["Erase"], at: [])] }
       let error = await #expect(throws: DistlogError.self) {
-        try await client.seeds.admit([], to: LogMethod.erase.path, before: .now + .seconds(50))
+        try await client.resolver.admit([], to: LogMethod.erase.path, before: .now + .seconds(50))
       }
       #expect(error?.reason == "NO_LEADER")
     }
