@@ -276,12 +276,9 @@ struct GroupWriter {
   private mutating func store(
     _ edit: consuming GroupEdit, _ outputs: GroupOutputs?, by subject: String
   ) throws(GroupRefusal) {
-    if let outputs, let failure = builder.refusal(ofValuesIn: outputs.requests) {
-      throw .log(failure)
-    }
     var all = outputs.map { [$0] } ?? []
     if !edit.letters.isEmpty {
-      let (letters, log) = (GroupOutputs(), edit.group.settings.deadLetterLog)
+      let (letters, log) = (GroupOutputs(areDeadLetters: true), edit.group.settings.deadLetterLog)
       let name: String? = log == GroupSource.defaultLog ? nil : log
       letters.add(edit.letters.map(\.record), log: name)
       // Only the builder knows how many outputs are routed by key to a topic's first partition.

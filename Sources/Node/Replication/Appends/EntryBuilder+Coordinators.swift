@@ -28,18 +28,6 @@ extension EntryBuilder {
     return isFlawed || limit(reachedBy: 1, in: target) != nil
   }
 
-  /// Why a log of JSON refuses one of a group's outputs; nil if none does.
-  package func refusal(ofValuesIn outputs: [AppendBatch.AtomicRequest]) -> LogFailure? {
-    for output in outputs {
-      guard let name = output.log, logs.id(ifWritable: name) == nil, let log = logs[name],
-        let failure = refusal(
-          ofValues: output.records, in: Target(log: log.id, holdsJSON: log.holdsJSON))
-      else { continue }
-      return failure
-    }
-    return nil
-  }
-
   /// Why a queue refuses so many more jobs; nil if it takes them.
   package mutating func refusal(ofJobs count: UInt64, in name: String) -> LogFailure? {
     let target: Target = target(name, for: "")
@@ -67,8 +55,8 @@ extension EntryBuilder {
       return nil
     }
     var targets = requests.map { target(of: $0, for: subject) }
-    if let failure = prepare(&targets, for: requests, by: subject, as: .groupWorker) {
-      return failure
+    if let failures = prepare(&targets, for: requests, on: .groupWorker, by: subject) {
+      return failures.first
     }
     append(zip(targets, requests).flatMap { runs(of: $1, in: $0.log) }, with: changes)
     return nil
@@ -80,7 +68,8 @@ extension EntryBuilder {
     ofOutputs requests: [AppendBatch.AtomicRequest], by subject: String, unlimited: Set<UInt64>
   ) -> LogFailure? {
     var targets: [Target] = requests.map { target(of: $0, for: subject) }
-    return prepare(&targets, for: requests, by: subject, as: .queueWorker(unlimited: unlimited))
+    return prepare(&targets, for: requests, on: .queueWorker(unlimited: unlimited), by: subject)?
+      .first
   }
 
   /// Appends a change of a queue, its notes and outputs as one entry.

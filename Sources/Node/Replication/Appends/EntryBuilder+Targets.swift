@@ -1,11 +1,10 @@
 import ClusterProtocol
 import CommitLog
-import JSON
 import Jobs
 import LogState
 import Maintenance
 
-/// Finds the log of a request, and checks that it takes the records.
+/// Finds the log of a request.
 extension EntryBuilder {
   /// A log and its end offset; nil if it does not exist. `name` is nil for the default log.
   mutating func targetAndEnd(_ name: String?) -> (target: Target, end: UInt64)? {
@@ -26,15 +25,11 @@ extension EntryBuilder {
     var isIndexed: Bool = false
     /// Set only together with `isIndexed`.
     var compacts: Bool = false
-  }
 
-  /// Who writes to a queue.
-  enum Writer: Equatable {
-    case producer
-    /// A worker cannot split its outputs, so they may exceed a limit that is not reached yet.
-    case groupWorker
-    /// With the ids of the queues that can shrink only if this worker goes on. Their limits do not apply.
-    case queueWorker(unlimited: Set<UInt64>)
+    /// Whether only a request's own conditions can fail. Further requests without any then bypass the checks.
+    var takesAnyRecords: Bool {
+      refusal == nil && !isMissing && maxJobs == 0 && !holdsJSON && !isIndexed
+    }
   }
 
   mutating func target(_ name: String?, for subject: String) -> Target {
@@ -66,54 +61,7 @@ extension EntryBuilder {
   @inline(__always)
   private mutating func existingTarget(_ name: String) -> Target? {
     if let id = logs.id(ifWritable: name) { return Target(log: id) }
-    guard let log = unexpired(name) else { return nil }
-    let settings: LogSettings = log.settings
-    return Target(
-      log: log.id, refusal: settings.appendRefusal(name),
-      maxJobs: settings.queue?.effective.maxJobs ?? 0, holdsJSON: log.holdsJSON,
-      isIndexed: log.isIndexed, compacts: log.isIndexed && log.compacts)
-  }
-
-  /// Why a log of JSON refuses these records; nil if it does not, or if the log has another type. An empty value is a tombstone,
-  /// or a job without arguments. Kafka's producers and dead letters are not checked: neither knows of content types.
-  func refusal(ofValues records: BatchRecords, in target: Target) -> LogFailure? {
-    guard target.holdsJSON else { return nil }
-    var rest: BatchRecords = records
-    while let record = rest.next() {
-      if record.value.isEmpty || JSONSyntax.isValid(record.value) { continue }
-      let name: String = logs[id: target.log]?.name ?? ""
-      return .log(.notJSON(name, place: records.count - rest.count - 1))
-    }
-    return nil
-  }
-
-  /// Why a queue refuses these jobs; nil if it does not, or if the log is not a queue.
-  /// - Parameter pending: number of jobs that are accepted, but not appended yet.
-  func refusal(
-    ofJobs records: BatchRecords, in target: Target, from writer: Writer = .producer,
-    pending: UInt64 = 0
-  ) -> LogFailure? {
-    guard target.maxJobs > 0, records.count > 0 else { return nil }
-    func refused(_ why: QueueRefusal) -> LogFailure {
-      .log(.queue(logs[id: target.log]?.name ?? "", why))
-    }
-    guard records.batch == nil else { return refused(.unconverted) }
-    var rest: BatchRecords = records
-    while let job = rest.next() {
-      guard let flaw = JobHeaders(job.headers).flaw else { continue }
-      return refused(.badJob(records.count - rest.count - 1, flaw: flaw))
-    }
-    switch writer {
-    case .producer:
-      return limit(reachedBy: pending + UInt64(records.count), in: target).map(refused)
-    case .groupWorker: return limit(reachedBy: 1, in: target).map(refused)
-    case .queueWorker(let unlimited):
-      if !unlimited.contains(target.log), case .full(let most)? = limit(reachedBy: 1, in: target) {
-        return refused(.full(limit: most))
-      }
-      // Only workers free the cluster's places. But jobs that multiply must not exhaust the leader's memory.
-      return logs.jobs < QueueSettings.maxJobsInCluster / 2 * 3 ? nil : refused(.clusterFull)
-    }
+    return unexpired(name).map(Target.init)
   }
 
   /// The limit that so many more jobs in a queue would exceed.
@@ -148,48 +96,18 @@ extension EntryBuilder {
     return count
   }
 
-  /// Why a request with `needsOnePartition` is refused. The leader decides this: other servers may not know the partitions yet.
-  @inline(__always)
-  mutating func refusal(ofPlainName id: UInt64) -> LogFailure? {
-    let count: UInt32 = partitions(of: id)
-    return count > 1 ? .log(.partitionNeeded(logs.name(of: id) ?? "", among: count)) : nil
-  }
-
-  func failure(of target: Target, expecting expected: UInt64?) -> LogFailure? {
-    if let refusal = target.refusal { return .log(refusal) }
-    guard let expected else { return nil }
-    let next = nextOffset(of: target.log)
-    return expected == next ? nil : .offsetMismatch(next: next)
-  }
-
   func nextOffset(of id: UInt64) -> UInt64 {
     id == 0
       ? tail.nextOffset : id == partLog ? batch.nextOffsetInPart : log(id)?.parts.endOffset ?? 0
   }
+}
 
-  /// Checks requests that are appended together. If none is refused, creates their missing logs.
-  /// A group's requests include its dead letters, so `refusal(ofValuesIn:)` checks its outputs.
-  mutating func prepare(
-    _ targets: inout [Target], for requests: [AppendBatch.AtomicRequest], by subject: String,
-    as writer: Writer = .producer
-  ) -> LogFailure? {
-    for (target, request) in zip(targets, requests) where request.needsOnePartition {
-      if let failure = refusal(ofPlainName: target.log) { return failure }
-    }
-    var failures = zip(targets, requests).compactMap {
-      failure(of: $0, expecting: $1.condition?.expectedOffset)?.naming($1.log)
-        ?? refusal(ofJobs: $1.records, in: $0, from: writer)
-        ?? (writer == .groupWorker ? nil : refusal(ofValues: $1.records, in: $0))
-    }
-    let missing = Set(zip(targets, requests).compactMap { $0.isMissing ? $1.log : nil })
-    if let refusal = limits.refusal(ofLogs: missing.count, in: logs, by: subject) {
-      failures.append(.log(refusal))
-    }
-    if let failure = failures.first { return failure }
-    for place in targets.indices where targets[place].isMissing {
-      let name = requests[place].log ?? ""
-      targets[place] = logs[name].map { Target(log: $0.id) } ?? create(name, by: subject)
-    }
-    return nil
+extension EntryBuilder.Target {
+  init(_ log: NamedLog) {
+    let settings: LogSettings = log.settings
+    self.init(
+      log: log.id, refusal: settings.appendRefusal(log.name),
+      maxJobs: settings.queue?.effective.maxJobs ?? 0, holdsJSON: log.holdsJSON,
+      isIndexed: log.isIndexed, compacts: log.isIndexed && log.compacts)
   }
 }

@@ -130,24 +130,22 @@ package struct EntryBuilder {
     _ request: AppendBatch.Request, of requests: AppendBatch, _ condition: AppendBatch.Condition?,
     _ subject: String, _ records: BatchRecords
   ) -> AppendBatch.Placement {
-    if condition?.route != nil {
-      let log = requests.log(of: request)
-      return place([.init(log: log, condition: condition, records: records)], subject)[0]
-    }
+    let whole: Request = Request(
+      log: requests.log(of: request), condition: condition, records: records,
+      needsOnePartition: request.needsOnePartition)
+    if condition?.route != nil { return place([whole], subject)[0] }
     var target: Target
     if condition?.needsQueue == true {
-      let log: String? = requests.log(of: request)
-      target = self.target(
-        of: .init(log: log, condition: condition, records: records), for: subject)
+      target = self.target(of: whole, for: subject)
     } else if let lastTarget, lastTarget.place == request.log {
       target = Target(log: lastTarget.log)
     } else if let lastIndexed, lastIndexed.place == request.log {
       target = lastIndexed.target
     } else {
-      target = self.target(requests.log(of: request), for: subject)
+      target = self.target(whole.log, for: subject)
       if target.isIndexed {
         lastIndexed = (request.log, target)
-      } else if target.refusal == nil, !target.isMissing, target.maxJobs == 0, !target.holdsJSON {
+      } else if target.takesAnyRecords {
         lastTarget = (request.log, target.log)
       }
     }
@@ -157,26 +155,10 @@ package struct EntryBuilder {
     {
       return known
     }
-    if request.needsOnePartition, let failure = refusal(ofPlainName: target.log) {
+    if let failure = failure(of: whole, in: target, on: .single, by: subject) {
       return .refused(failure)
     }
-    if target.isIndexed || condition?.check != nil, target.refusal == nil,
-      let failures = judge(
-        [.init(log: requests.log(of: request), condition: condition, records: records)],
-        in: [target])
-    {
-      return .refused(failures[0])
-    }
-    if let failure = failure(of: target, expecting: condition?.expectedOffset) {
-      return .refused(failure)
-    }
-    if target.maxJobs > 0, let failure = refusal(ofJobs: records, in: target) {
-      return .refused(failure)
-    }
-    if target.holdsJSON, let failure = refusal(ofValues: records, in: target) {
-      return .refused(failure)
-    }
-    if target.isMissing { target = create(requests.log(of: request) ?? "", by: subject) }
+    if target.isMissing { target = create(whole.log ?? "", by: subject) }
     let next = Open(isNamed: target.log != 0, stamp: stamp, log: stamp == nil ? 0 : target.log)
     if open != next || batch.openBodyBytes + request.bytes > Self.maxBytes { end() }
     if open == nil { begin(next) }
@@ -197,7 +179,9 @@ package struct EntryBuilder {
     _ records: BatchRecords
   ) -> AppendBatch.Placement {
     let (write, name) = (requests.streams[Int(stream)], requests.log(of: request) ?? "")
-    let whole = AppendBatch.AtomicRequest(log: name, condition: condition, records: records)
+    let whole: Request = Request(
+      log: name, condition: condition, records: records,
+      needsOnePartition: request.needsOnePartition)
     if condition?.needsQueue == true, case let found = target(of: whole, for: subject),
       found.maxJobs == 0, let refusal = found.refusal
     {
@@ -223,29 +207,11 @@ package struct EntryBuilder {
       ensureEntry()
       return .refused(.log(error))
     }
-    if request.needsOnePartition, let log, let failure = refusal(ofPlainName: log.id) {
-      ensureEntry()
-      return .refused(failure)
-    }
-    if log?.isIndexed == true || condition?.check != nil,
-      let failures = judge([whole], in: [target(name, for: subject)])
-    {
-      return .refused(failures[0])
-    }
-    // After the producer's check: a repeated request has an old offset.
-    if let expected = condition?.expectedOffset, expected != offset {
-      ensureEntry()
-      return .refused(.offsetMismatch(next: offset))
-    }
-    // A write with a content type was checked by that type's rules in the protocol.
-    if let log, log.holdsJSON, write.contentType.isEmpty,
-      let failure = refusal(ofValues: records, in: Target(log: log.id, holdsJSON: true))
-    {
-      ensureEntry()
-      return .refused(failure)
-    }
-    if log?.isQueue == true, let failure = refusal(ofJobs: records, in: target(name, for: subject))
-    {
+    let found: Target = log.map(Target.init) ?? Target(log: change.log, isMissing: true)
+    let way: AppendWay = .stream(hasContentType: !write.contentType.isEmpty)
+    if let failure = failure(of: whole, in: found, on: way, by: subject) {
+      // `judge` has decided that for its own refusals.
+      if case .guarded = failure { return .refused(failure) }
       ensureEntry()
       return .refused(failure)
     }
@@ -286,11 +252,8 @@ package struct EntryBuilder {
       guard case .duplicate = known else { return requests.map { _ in known } }
       return repeated(requests, targets, stamp)
     }
-    if targets.allSatisfy({ $0.refusal == nil }), let failures = judge(requests, in: targets) {
+    if let failures = prepare(&targets, for: requests, on: .atomic, by: subject) {
       return failures.map { .refused($0) }
-    }
-    if let failure = prepare(&targets, for: requests, by: subject) {
-      return requests.map { _ in .refused(failure) }
     }
     if requests.count == 1, stamp == nil {
       let next = Open(isNamed: targets[0].log != 0, stamp: nil, log: 0)

@@ -14,7 +14,9 @@ package struct GroupOutputs: Sendable {
   /// Must not change once the commit is submitted.
   package let batch = AppendBatch()
 
-  package init() {}
+  private let areDeadLetters: Bool
+
+  package init(areDeadLetters: Bool = false) { self.areDeadLetters = areDeadLetters }
 
   /// The caller to name when a request is added to `batch`.
   package static func caller() -> any AppendCaller { Holder() }
@@ -24,5 +26,9 @@ package struct GroupOutputs: Sendable {
     batch.add(records, log: log, for: Holder())
   }
 
-  package var requests: [AppendBatch.AtomicRequest] { batch.atomicRequests }
+  package var requests: [AppendBatch.AtomicRequest] {
+    var all: [AppendBatch.AtomicRequest] = batch.atomicRequests
+    for place in all.indices where areDeadLetters { all[place].hasDeadLetters = true }
+    return all
+  }
 }

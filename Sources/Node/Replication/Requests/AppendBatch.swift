@@ -88,6 +88,8 @@ package final class AppendBatch: @unchecked Sendable {
     package let condition: Condition?
     package let records: BatchRecords
     var needsOnePartition: Bool = false
+    /// They keep the values of the failed records, whatever type their log has.
+    var hasDeadLetters: Bool = false
   }
 
   /// The result of appending one request.

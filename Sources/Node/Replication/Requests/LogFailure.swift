@@ -50,12 +50,6 @@ package indirect enum LogFailure: Error, Hashable, Sendable {
     }
   }
 
-  /// The failure of one request of an atomic append, with the name of its log; nil for the default log.
-  func naming(_ log: String?) -> LogFailure {
-    guard case .offsetMismatch(let next, _) = self else { return self }
-    return .offsetMismatch(next: next, log: log ?? "default")
-  }
-
   /// Whether the records are certainly not in the log.
   package var isNotWritten: Bool {
     switch self {

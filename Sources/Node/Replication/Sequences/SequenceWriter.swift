@@ -72,9 +72,9 @@ struct SequenceWriter {
       return .refused(.log(.notFound(name ?? "")))
     }
     let pending: UInt64 = counts[target.log, default: 0]
-    let refusal: LogFailure? =
-      target.refusal.map(LogFailure.log)
-      ?? builder.refusal(ofJobs: records, in: target, pending: pending)
+    let refusal: LogFailure? = builder.failure(
+      of: .init(log: name, condition: condition, records: records), in: target,
+      on: .kafka(pending: pending), by: subject)
     let (offset, count) = (end + pending, UInt64(records.count))
     if let stamp = condition?.producer {
       let producer = table[.init(log: target.log, producer: stamp.id, subject: subject)]
