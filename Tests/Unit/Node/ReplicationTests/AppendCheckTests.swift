@@ -1,6 +1,5 @@
 import ClusterProtocol
 import CommitLog
-import LogAPI
 import LogState
 import Raft
 import SimulatedDisk
