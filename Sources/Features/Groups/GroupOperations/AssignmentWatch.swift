@@ -32,6 +32,8 @@ final class AssignmentWatch: Sendable {
 
   private let runner: any ReplicaAccess
   private let state = Mutex(State())
+  /// Spares a commit the lock. It is set before a new waiter reads the groups, so a commit that misses it has been seen.
+  private let mayHaveWaiters: Atomic<Bool> = .init(false)
 
   init(_ runner: any ReplicaAccess) { self.runner = runner }
 
@@ -45,6 +47,7 @@ final class AssignmentWatch: Sendable {
     }
     let woken = eventLoop.makePromise(of: Void.self)
     let number = state.withLock { state -> UInt64? in
+      mayHaveWaiters.store(true, ordering: .sequentiallyConsistent)
       let groups = runner.logs.groups
       let waiter = Waiter(
         group: request.group, assignment: answer, woken: woken,
@@ -67,7 +70,9 @@ final class AssignmentWatch: Sendable {
 
   /// Call this after each commit.
   func committed() {
+    guard mayHaveWaiters.load(ordering: .sequentiallyConsistent) else { return }
     let woken = state.withLock { state -> [Waiter] in
+      if state.waiters.isEmpty { mayHaveWaiters.store(false, ordering: .sequentiallyConsistent) }
       guard !state.waiters.isEmpty, case let groups = runner.logs.groups,
         state.seen != (groups.newestGeneration, groups.count)
       else { return [] }
