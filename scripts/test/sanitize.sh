@@ -10,13 +10,13 @@ kind=${1:?thread or address} pattern=${2:-.}
 case $kind in
   thread)
     scratch=.build-tsan library=hints
-    suites='ReplicaRunnerTests|LogOperationsTests|GRPCFrontendTests|RPCTests|HTTP2Tests|DistlogClientTests|CommitLogTests|ObservabilityTests|AccessGateTests'
+    suites='ReplicaRunnerTests|LogOperationsTests|GroupOperationsTests|GRPCFrontendTests|RPCTests|HTTP2Tests|DistlogClientTests|CommitLogTests|ObservabilityTests|AccessGateTests'
     ;;
   address)
     scratch=.build-asan library=plain_malloc
     scripts/build/c-codec.sh
     export DISTLOG_C_CODEC=1
-    suites='CommitLogTests|HTTP2Tests|TLSTests|AccessTokensTests|RPCTests|CodecTests|ProtobufTests|GRPCWireTests|LogOperationsTests|GRPCFrontendTests|JSONTests|KafkaWireTests|FuzzTests'
+    suites='CommitLogTests|HTTP2Tests|TLSTests|AccessTokensTests|RPCTests|CodecTests|ProtobufTests|GRPCWireTests|LogOperationsTests|GroupOperationsTests|GRPCFrontendTests|JSONTests|KafkaWireTests|FuzzTests'
     ;;
   *) echo "usage: $0 thread|address [PATTERN]" >&2; exit 2 ;;
 esac
