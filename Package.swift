@@ -84,8 +84,8 @@ let io: [Target] = [
 let client: [Target] = [
   layer(
     "Client", "DistlogClient",
-    uses: "Protobuf", "TextFormats", "Diagnostics", "GRPCWire", "AccessControl", "JSON", "Jobs",
-    "LogAPI", "TextFile", "TLS", "RPC",
+    uses: "Protobuf", "Diagnostics", "GRPCWire", "AccessControl", "JSON", "Jobs", "LogAPI",
+    "TextFile", "TLS", "RPC",
     products: nio + [tracing]),
   layer(
     "Client", "ClientProgram",
@@ -96,7 +96,8 @@ let client: [Target] = [
 let node: [Target] = [
   layer(
     "Node", "LogState",
-    uses: "Protobuf", "TextFormats", "Jobs", "Mutants", "Raft", "ClusterProtocol", "CommitLog"),
+    uses: "Protobuf", "TextFormats", "Jobs", "Terms", "Mutants", "Raft", "ClusterProtocol",
+    "CommitLog"),
   layer(
     "Node", "Maintenance",
     uses: "Protobuf", "Mutants", "Raft", "DiskPlanner", "ClusterProtocol", "CommitLog", "LogState"),
@@ -119,8 +120,8 @@ let node: [Target] = [
     products: nio),
   layer(
     "Node", "LogOperations",
-    uses: "Protobuf", "TextFormats", "Terms", "Raft", "ClusterProtocol", "LogAPI", "CommitLog",
-    "Serving", "LogState", "Maintenance", "Indexing", "Replication", "ReplicaAccess",
+    uses: "Protobuf", "TextFormats", "Diagnostics", "Terms", "Raft", "ClusterProtocol", "LogAPI",
+    "CommitLog", "Serving", "LogState", "Maintenance", "Indexing", "Replication", "ReplicaAccess",
     products: [nioCore]),
   layer(
     "Node", "GRPCFrontend",
@@ -146,12 +147,12 @@ let node: [Target] = [
 let features: [Target] = [
   layer(
     "Features/Groups", "GroupCoordinator",
-    uses: "Protobuf", "KafkaWire", "Mutants", "Raft", "ClusterProtocol", "CommitLog", "LogState",
-    "Maintenance", "Replication"),
+    uses: "Protobuf", "Terms", "KafkaWire", "Mutants", "Raft", "ClusterProtocol", "CommitLog",
+    "LogState", "Maintenance", "Replication"),
   layer(
     "Features/Groups", "GroupOperations",
-    uses: "Protobuf", "TextFormats", "GRPCWire", "Metrics", "KafkaWire", "ClusterProtocol",
-    "LogAPI", "CommitLog", "Serving", "RPC", "LogState", "Replication", "ReplicaAccess",
+    uses: "Protobuf", "TextFormats", "GRPCWire", "Metrics", "Terms", "KafkaWire", "ClusterProtocol",
+    "LogAPI", "CommitLog", "Serving", "RPC", "LogState", "Indexing", "Replication", "ReplicaAccess",
     "LogOperations", "GRPCFrontend", "GroupCoordinator", products: [nioCore]),
   layer(
     "Features/Queues", "QueueCoordinator",
@@ -213,9 +214,9 @@ let features: [Target] = [
   layer(
     "Features/HTTP", "HTTPFrontend",
     uses: "Protobuf", "GRPCWire", "AccessControl", "JSON", "ProtobufJSON", "Jobs", "Terms",
-    "ClusterProtocol", "LogAPI", "TLS", "Serving", "RPC", "HTTP1", "LogState", "Replication",
-    "LogOperations", "GRPCFrontend", "AccessGate", "Observability", "GroupOperations",
-    "QueueOperations", "APIDescription",
+    "ClusterProtocol", "LogAPI", "CommitLog", "TLS", "Serving", "RPC", "HTTP1", "LogState",
+    "Replication", "ReplicaAccess", "LogOperations", "GRPCFrontend", "AccessGate", "Observability",
+    "GroupOperations", "QueueOperations", "APIDescription",
     products: nio + logging,
     embedding: "Page/page.html", "Page/page.css", "Page/tables.css", "Page/action.js",
     "Page/bucket.js", "Page/charts.js", "Page/cluster.js", "Page/command.js", "Page/consumers.js",

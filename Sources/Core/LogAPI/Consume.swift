@@ -48,6 +48,10 @@ package struct ConsumeRequest: ProtobufMessage {
   package var limit: UInt64 = 0
   /// Read linearizably, and return the guard of what was read.
   package var withGuard: Bool = false
+  /// Return only records that also have each of these tags.
+  package var withTags: [[UInt8]] = []
+  /// Go on after the read that has returned this guard.
+  package var after: Guard?
 
   package init() {}
 
@@ -80,6 +84,8 @@ package struct ConsumeRequest: ProtobufMessage {
     FieldDescription(31, "backward", .bool),
     FieldDescription(32, "limit", .uint64),
     FieldDescription(33, "with_guard", .bool),
+    FieldDescription(34, "with_tags", .bytes, repeated: true),
+    FieldDescription(35, "after", .message, of: "log.v1.Guard"),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -112,6 +118,8 @@ package struct ConsumeRequest: ProtobufMessage {
       case .varint(31): backward = try reader.bool()
       case .varint(32): limit = try reader.varint()
       case .varint(33): withGuard = try reader.bool()
+      case .length(34): withTags.append(try reader.byteArray())
+      case .length(35): try reader.message(into: &after)
       default: try reader.skip(tag)
       }
     }
@@ -145,6 +153,8 @@ package struct ConsumeRequest: ProtobufMessage {
     writer.bool(31, backward)
     writer.varint(32, limit)
     writer.bool(33, withGuard)
+    for tag in withTags { writer.bytes(34, tag, always: true) }
+    writer.message(35, after)
   }
 }
 

@@ -16,6 +16,8 @@ package struct EraseRequest: ProtobufMessage, Equatable {
   package var dryRun: Bool = false
   /// Whether the caller looks at `EraseResponse.failure` itself.
   package var allowIncomplete: Bool = false
+  /// A record must also have each of these tags.
+  package var withTags: [[UInt8]] = []
 
   package init() {}
 
@@ -29,6 +31,7 @@ package struct EraseRequest: ProtobufMessage, Equatable {
     FieldDescription(6, "now", .bool),
     FieldDescription(7, "dry_run", .bool),
     FieldDescription(8, "allow_incomplete", .bool),
+    FieldDescription(9, "with_tags", .bytes, repeated: true),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -45,6 +48,7 @@ package struct EraseRequest: ProtobufMessage, Equatable {
       case .varint(6): now = try reader.bool()
       case .varint(7): dryRun = try reader.bool()
       case .varint(8): allowIncomplete = try reader.bool()
+      case .length(9): withTags.append(try reader.byteArray())
       default: try reader.skip(tag)
       }
     }
@@ -59,13 +63,15 @@ package struct EraseRequest: ProtobufMessage, Equatable {
     writer.bool(6, now)
     writer.bool(7, dryRun)
     writer.bool(8, allowIncomplete)
+    for tag in withTags { writer.bytes(9, tag, always: true) }
   }
 
   /// Why the request must not run; nil if it may. People read a key beside a tag as "both", and servers of 2.0 as "either".
   package var ambiguity: String? {
     keys.isEmpty || tags.isEmpty
       ? nil
-      : "keys and tags cannot be combined. To erase the records that have either, make two erasures"
+      : "keys and tags cannot be combined. For the records that have both, narrow by the tag (--with-tag, with_tags); "
+        + "for those that have either, make two erasures"
   }
 }
 

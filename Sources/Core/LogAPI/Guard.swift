@@ -14,6 +14,8 @@ package struct Guard: ProtobufMessage, Equatable {
   /// One more than the number of records that a read from the log's start has returned before `countedEnd`; otherwise 0.
   package var records: UInt64 = 0
   package var countedEnd: UInt64 = 0
+  /// The tags that the read has required. Only a read that goes on after the guard uses them.
+  package var withTags: [[UInt8]] = []
 
   package init() {}
 
@@ -27,6 +29,7 @@ package struct Guard: ProtobufMessage, Equatable {
     FieldDescription(6, "erasures", .uint64),
     FieldDescription(7, "records", .uint64),
     FieldDescription(8, "counted_end", .uint64),
+    FieldDescription(9, "with_tags", .bytes, repeated: true),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -40,6 +43,7 @@ package struct Guard: ProtobufMessage, Equatable {
       case .varint(6): erasures = try reader.varint()
       case .varint(7): records = try reader.varint()
       case .varint(8): countedEnd = try reader.varint()
+      case .length(9): withTags.append(try reader.byteArray())
       default: try reader.skip(tag)
       }
     }
@@ -54,5 +58,6 @@ package struct Guard: ProtobufMessage, Equatable {
     writer.varint(6, erasures)
     writer.varint(7, records)
     writer.varint(8, countedEnd)
+    for tag in withTags { writer.bytes(9, tag, always: true) }
   }
 }

@@ -7,13 +7,13 @@ import GRPCWire
 package enum LogMethod: Int, CaseIterable, Sendable {
   case produce, produceStream, produceAll, consume, consumeStream, getLatest, getServers, initProducer
   case createLog, updateLog, closeLog, deleteLog, truncateLog, describeLog, listLogs, findOffset, erase, listErasures
-  case commitCursor, deleteCursor, getCursor, listCursors
+  case commitCursor, deleteCursor, getCursor, listCursors, awaitCursor
   case getStatus, watchServers, addServer, promoteServer, removeServer, transferLeadership, finishUpgrade, checksum, backup
   case verifyBucket, takeOverBucket, saveBucket, discardRestorePoint
   case listTransactions, abortTransaction, whoAmI, checkAccess
   case createUser, rotatePassword, deleteUser, changeRules, listUsers, listRules
   case joinGroup, heartbeatGroup, readGroup, readRedriven, commitGroup, leaveGroup
-  case createGroup, updateGroup, resetGroup, skipGroupRecord, redriveGroup, deleteGroup, describeGroup, listGroups
+  case createGroup, updateGroup, resetGroup, skipGroupRecord, redriveGroup, deleteGroup, describeGroup, listGroups, awaitGroup
   case createQueue, updateQueue, describeQueue, listQueues, workQueue
   case getJob, listJobs, listJobErrors, cancelJob, redriveJobs, changeJobs
   case setSchedule, deleteSchedule, runSchedule, listSchedules
@@ -47,6 +47,7 @@ package enum LogMethod: Int, CaseIterable, Sendable {
     case .deleteCursor: Row("Cursors/DeleteCursor", DeleteCursorRequest.self, DeleteCursorResponse.self, ["cursor"], .log, .administers, .anyServer)
     case .getCursor: Row("Cursors/GetCursor", GetCursorRequest.self, CursorInfo.self, ["cursor", "describe"], .log, .reads)
     case .listCursors: Row("Cursors/ListCursors", ListCursorsRequest.self, ListCursorsResponse.self, ["cursor", "describe"], .logOrPrefix, .reads)
+    case .awaitCursor: Row("Cursors/AwaitCursor", AwaitCursorRequest.self, AwaitResponse.self, ["cursor", "describe"], .log, .reads, .lengthy)
 
     case .getStatus: Row("Cluster/GetStatus", GetStatusRequest.self, StatusResponse.self, ["cluster.read"], .cluster, .reads, .aboutServers)
     case .watchServers: Row("Cluster/WatchServers", WatchServersRequest.self, GetServersResponse.self, [], .cluster, .reads, .noBarrier, shape: .serverStreaming)
@@ -90,6 +91,7 @@ package enum LogMethod: Int, CaseIterable, Sendable {
     case .deleteGroup: Row("Groups/DeleteGroup", DeleteGroupRequest.self, DeleteGroupResponse.self, ["group"], .anyGroup, .administers)
     case .describeGroup: Row("Groups/DescribeGroup", DescribeGroupRequest.self, GroupInfo.self, ["group"], .anyGroup, .reads)
     case .listGroups: Row("Groups/ListGroups", ListGroupsRequest.self, ListGroupsResponse.self, ["group"], .several, .reads)
+    case .awaitGroup: Row("Groups/AwaitGroup", AwaitGroupRequest.self, AwaitResponse.self, ["group"], .anyGroup, .reads, .lengthy)
 
     case .createQueue: Row("Queues/CreateQueue", CreateQueueRequest.self, QueueInfo.self, ["create"], .queue, .administers)
     case .updateQueue: Row("Queues/UpdateQueue", UpdateQueueRequest.self, QueueInfo.self, ["configure"], .queue, .administers)

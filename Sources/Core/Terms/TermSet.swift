@@ -1,10 +1,16 @@
 /// The terms that a read or a guard asks for. A record matches if it has any of them.
+///
+/// A read or an erasure can narrow that by `required` tags, of which a record must have each.
 package struct TermSet: Sendable, Equatable {
   /// The most keys and tags that a client may name in one request.
   package static let maxCount: Int = 256
 
+  package static let maxRequired: Int = 32
+
   /// Invariant: they ascend by `compare`, so none occurs twice.
   package let terms: [RecordTerm]
+  /// Invariant: they are distinct, at most `maxRequired`, and absent if `terms` is empty.
+  package private(set) var required: [[UInt8]] = []
 
   package init(_ terms: [RecordTerm] = []) {
     let distinct: [RecordTerm] = terms.count > 1 ? Array(Set(terms)) : terms
@@ -15,11 +21,48 @@ package struct TermSet: Sendable, Equatable {
 
   package var isEmpty: Bool { terms.isEmpty }
 
+  /// The set without its required tags.
+  package var wider: TermSet {
+    var set: TermSet = self
+    set.required = []
+    return set
+  }
+
+  /// An empty set stands for all records, so it takes the first of the tags as its term.
+  package func narrowed(by tags: [[UInt8]]) -> TermSet {
+    guard let first = tags.first else { return self }
+    precondition(tags.count <= Self.maxRequired, "\(tags.count) required tags")
+    var set: TermSet = isEmpty ? TermSet([RecordTerm(.tag, first)]) : self
+    set.required = Set(tags).subtracting(isEmpty ? [first] : [])
+      .sorted { $0.lexicographicallyPrecedes($1) }
+    return set
+  }
+
   package subscript(kind: RecordTerm.Kind) -> [[UInt8]] {
     terms.filter { $0.kind == kind }.map(\.bytes)
   }
 
-  /// The first term of an encoded log.v1.Record that is in this set.
+  /// Whether an encoded log.v1.Record matches. All match an empty set.
+  package func matches(_ record: UnsafeRawBufferPointer) -> Bool {
+    isEmpty || firstMatch(in: record) != nil && hasRequired(record)
+  }
+
+  /// Whether an encoded log.v1.Record has all required tags.
+  package func hasRequired(_ record: UnsafeRawBufferPointer) -> Bool {
+    guard !required.isEmpty else { return true }
+    var found: UInt64 = 0
+    RecordTerm.forEach(in: record) { kind, bytes in
+      guard kind == .tag,
+        let place = required.firstIndex(where: {
+          $0.count == bytes.count && $0.elementsEqual(bytes)
+        })
+      else { return }
+      found |= 1 << place
+    }
+    return found.nonzeroBitCount == required.count
+  }
+
+  /// The first term of an encoded log.v1.Record that is in `terms`.
   package func firstMatch(in record: UnsafeRawBufferPointer) -> RecordTerm? {
     var found: Int?
     RecordTerm.forEach(in: record) { kind, bytes in

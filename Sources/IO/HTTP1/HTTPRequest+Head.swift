@@ -44,7 +44,7 @@ extension HTTPRequest {
   }
 
   /// The parameters that can have any bytes. Their values stay percent-encoded.
-  package static let binaryParameters: [String] = ["key", "tag"]
+  package static let binaryParameters: [String] = ["key", "tag", "withTag"]
 
   /// Nil if an escape is malformed.
   package static func bytes(percentEncoded text: String) -> [UInt8]? {

@@ -35,7 +35,7 @@ struct ConsumeReply: ReadReply {
     self.isStream = isStream
     hasWaitTime = request.waitMs > 0
     isBackward = request.backward
-    reportsEnd = request.withGuard || request.backward || request.limit > 0
+    reportsEnd = request.wantsGuard || request.backward || request.limit > 0
     start = request.start == .offset ? request.offset : nil
     takesPositions =
       isStream ? request.heartbeatMs > 0 : request.waitMs > 0 || request.stop != .never

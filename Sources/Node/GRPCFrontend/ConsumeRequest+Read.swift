@@ -12,7 +12,7 @@ extension ConsumeRequest: ReadMessage {
     let isStream = call.shape == .serverStreaming
     var limits = messageLimits(loop.core.limits, isStream: isStream)
     // A client that knows only `key_filter` would take an empty message for offset 0.
-    let hasTerms: Bool = !keys.isEmpty || !tags.isEmpty
+    let hasTerms: Bool = !keys.isEmpty || !tags.isEmpty || !withTags.isEmpty || after != nil
     guard logs.isEmpty, !wholeTopic else {
       let request = try severalLogs(isStream: isStream)
       if let refusal = call.refusal(on: request.selection.names.sorted()) {
@@ -25,7 +25,8 @@ extension ConsumeRequest: ReadMessage {
     if let refusal = call.refusal(on: [LogName.meant(by: log)]) { throw OperationError(refusal) }
     // The reply makes a message of each record, and repeats the guard in each.
     if isStream, limits.records == 1 {
-      let repeated: Int = withGuard ? (keys + tags).reduce(keyFilter.count) { $0 + $1.count } : 0
+      let named: [[UInt8]] = after.map { $0.keys + $0.tags } ?? keys + tags + [keyFilter]
+      let repeated: Int = wantsGuard ? named.reduce(0) { $0 + $1.count } : 0
       let fitting: Int = loop.core.limits.responseBytes / max(1, repeated)
       limits.records = max(1, min(fitting, loop.core.limits.batchRecords))
     }
@@ -84,15 +85,27 @@ extension ConsumeRequest: ReadMessage {
     (request.logID, request.terms, request.omitsValues) = (logID, try terms(), omitValues)
     (request.isBackward, request.limit) = (backward, limit == 0 ? nil : limit)
     request.extent = isStream ? .stream : .oneBatch
-    guard withGuard else { return request }
+    if let after {
+      guard start == .offset, offset == 0, !backward else {
+        throw .invalid("after", "cannot be combined with `start`, `offset` or `backward`")
+      }
+      request.start = .after(after)
+    }
+    guard wantsGuard else { return request }
     guard !request.terms.isEmpty else { throw .invalid("with_guard", "needs a key or a tag") }
     (request.wantsGuard, request.consistency) = (true, .linearizable)
     return request
   }
 
+  var wantsGuard: Bool { withGuard || after != nil }
+
   private func terms() throws(OperationError) -> TermSet {
-    guard !keys.isEmpty || !tags.isEmpty else { return TermSet(key: keyFilter) }
-    return try TermSet(keys: keyFilter.isEmpty ? keys : keys + [keyFilter], tags: tags)
+    let named: TermSet =
+      keys.isEmpty && tags.isEmpty
+      ? TermSet(key: keyFilter)
+      : try TermSet(keys: keyFilter.isEmpty ? keys : keys + [keyFilter], tags: tags)
+    guard let after else { return try named.narrowed(checking: withTags) }
+    return try after.terms(matching: named, with: withTags)
   }
 
   private func severalLogs(isStream: Bool) throws(OperationError) -> OrderRequest {
@@ -109,9 +122,11 @@ extension ConsumeRequest: ReadMessage {
         ("log", !log.isEmpty), ("log_id", logID != 0), ("offset", offset != 0),
         ("cursor", !cursor.isEmpty), ("key_filter", !keyFilter.isEmpty),
         ("omit_values", omitValues), ("keys", !keys.isEmpty), ("tags", !tags.isEmpty),
+        ("with_tags", !withTags.isEmpty),
       ]
     let ofOneLog: [(String, Bool)] = [
       ("backward", backward), ("limit", limit != 0), ("with_guard", withGuard),
+      ("after", after != nil),
     ]
     for (field, isInvalid) in excluded + ofOneLog where isInvalid {
       throw .invalid(field, "cannot be combined with `\(option)`")

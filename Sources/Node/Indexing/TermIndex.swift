@@ -88,10 +88,10 @@ final class TermIndex<D: Disk>: Sendable {
   // MARK: Searching
 
   /// Collects the rows of these terms. Returns false if reading would block, or if the index has not reached all offsets.
-  func collect(_ terms: TermSet, into collector: inout RowCollector, reach: Reach)
+  func collect(_ terms: [RecordTerm], into collector: inout RowCollector, reach: Reach)
     throws(IndexFile<D>.Failure) -> Bool
   {
-    let hashes: [UInt64] = terms.terms.map { hasher.hash($0) }
+    let hashes: [UInt64] = terms.map { hasher.hash($0) }
     let covering: [IndexFile<D>]? = state.withLock { state in
       guard collector.offsets.upperBound <= state.cursor.nextOffset else { return nil }
       for place in state.tables.indices {

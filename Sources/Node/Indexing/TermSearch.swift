@@ -7,7 +7,8 @@ package import Terms
 ///
 /// With an index, a step first brings the index nearer to the offsets that it has to search, and then reads only the
 /// records that the index names. What an index has not reached is unknown, not absent: the search is unfinished until it has.
-/// Where the index cannot go on, and in other logs, a step scans. The result is the same.
+/// Where the index cannot go on, and in other logs, a step scans. The result is the same. A scan is also quicker where
+/// many records match. So a forward search changes to it when the index names such a stretch, and back when matches get rare.
 ///
 /// Records of open transactions match like others. It is a value, so a step can run on a copy, and be repeated.
 package struct TermSearch: Sendable {
@@ -30,6 +31,11 @@ package struct TermSearch: Sendable {
   /// What a tag, a length, and a read of its own add to a record's size.
   private static let overhead: (record: Int, run: Int) = (4, 128)
 
+  /// A scan pays if at least one in so many records, and bytes, matches.
+  private static let denseShare: Int = 8
+  /// Fewer rows say too little about the records that follow.
+  private static let minDenseRows: Int = 256
+
   package let terms: TermSet
   package let isBackward: Bool
   /// Shrinks from the side at which the search begins. If `maxRecords` is reached, it ends next to the last match.
@@ -43,6 +49,10 @@ package struct TermSearch: Sendable {
   package private(set) var matches: [Match] = []
   private var matchBytes: Int = 0
   private var isFull: Bool = false
+  /// In a forward search: how many of the passed records have one of the terms, but lack a required tag.
+  package var narrowedOut: UInt64 = 0
+  /// Whether the last step has found so many matches that the next one scans.
+  private var isDense: Bool = false
   /// How many records a backward scan reads at a time. It adapts to their size.
   private var window: UInt64 = 64
 
@@ -72,7 +82,7 @@ package struct TermSearch: Sendable {
     unsearched = max(start, unsearched.lowerBound)..<unsearched.upperBound
     guard progress == .unfinished else { return progress }
     var rest: Range<UInt64>? = unsearched
-    if usesIndex(in: log), !terms.isEmpty,
+    if usesIndex(in: log), !terms.isEmpty, !isDense,
       let index = try? indexes.index(of: log, demandedEnd: unsearched.upperBound, reach: reach)
     {
       rest = try use(index, in: log, indexes, reader, reach: reach)
@@ -103,10 +113,14 @@ package struct TermSearch: Sendable {
     var collector: RowCollector = RowCollector(
       unsearched.lowerBound..<end, isBackward: isBackward, limit: min(wanted, most.records))
     do throws(IndexFile<D>.Failure) {
-      guard try index.collect(terms, into: &collector, reach: reach) else { return nil }
+      guard try index.collect(terms.terms, into: &collector, reach: reach) else { return nil }
     } catch {
       return indexes.repair(error, in: index) ? nil : unsearched
     }
+    let count: Int = collector.rows.count
+    isDense =
+      !isBackward && count >= Self.minDenseRows
+      && count * Self.denseShare >= collector.offsets.count
     try fetch(collector, in: log, reader, reach: reach)
     return nil
   }
@@ -148,7 +162,7 @@ package struct TermSearch: Sendable {
         row.offset, at: row.address, of: log.parts, &cursor, reach: reach
       ) { record in
         bytes += record.field.count
-        if isWanted(record) { take(Match(record)) }
+        takeIfWanted(record)
       }
       guard outcome != .wouldBlock, !isFull else { return }
       pass(row.offset..<row.offset + 1)
@@ -163,13 +177,17 @@ package struct TermSearch: Sendable {
   {
     var (cursor, bytes): (LogCursor, Int) = (LogCursor(nextOffset: unsearched.lowerBound), 0)
     let (end, most): (UInt64, Int) = (unsearched.upperBound, StepSize(.disk).bytes)
+    let matchBytesBefore: Int = matchBytes
+    var lookedAt: Int = 0
+    defer { isDense = isDense && (matchBytes - matchBytesBefore) * Self.denseShare >= lookedAt }
     while bytes < most, progress == .unfinished {
       let outcome: ReadOutcome = try reader.read(
         &cursor, of: log.parts, limit: end, maxRecords: .max, maxBytes: most
       ) { run in
         bytes += run.bytes.count + Self.overhead.run
-        for record in StoredRecords(run) where isWanted(record) {
-          take(Match(record))
+        for record in StoredRecords(run) {
+          lookedAt += record.field.count
+          takeIfWanted(record)
           if isFull { break }
         }
       }
@@ -196,7 +214,9 @@ package struct TermSearch: Sendable {
         (records, bytes) = (
           records + UInt64(run.count), bytes + run.bytes.count + Self.overhead.run
         )
-        for record in StoredRecords(run) where isWanted(record) { found.append(Match(record)) }
+        for record in StoredRecords(run) where terms.matches(record.content) {
+          found.append(Match(record))
+        }
       }
     }
     while !isFull, let match = found.popLast() { take(match) }
@@ -210,8 +230,11 @@ package struct TermSearch: Sendable {
 
   // MARK: Both
 
-  private func isWanted(_ record: StoredRecords.Element) -> Bool {
-    terms.isEmpty || terms.firstMatch(in: record.content) != nil
+  private mutating func takeIfWanted(_ record: StoredRecords.Element) {
+    guard terms.isEmpty || terms.firstMatch(in: record.content) != nil else { return }
+    guard !terms.hasRequired(record.content) else { return take(Match(record)) }
+    narrowedOut += 1
+    pass(record.offset..<record.offset + 1)
   }
 
   /// Adds the next match if it fits.

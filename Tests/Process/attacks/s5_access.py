@@ -13,8 +13,8 @@ from harness.checks import equal, true
 from harness.clients.stubs import health_pb2, log_pb2
 from harness.security import aclmodel, attack
 from harness.security.accessrules import (
-    ACTIONS, ADD, BACKUP, BUCKET, CHECK_ACCESS, CLOSE, COMMIT, CREATE, DELETE, DELETE_CURSOR, ERASE, ERASURES, FINISH,
-    GET_CURSOR, INIT, LATEST, LIST, LIST_CURSORS, PROMOTE, REMOVE, RULES, STATUS, TRANSFER, WATCH, WHO_AM_I, request,
+    ACTIONS, ADD, AWAIT_CURSOR, BACKUP, BUCKET, CHECK_ACCESS, CLOSE, COMMIT, CREATE, DELETE, DELETE_CURSOR, ERASE, ERASURES,
+    FINISH, GET_CURSOR, INIT, LATEST, LIST, LIST_CURSORS, PROMOTE, REMOVE, RULES, STATUS, TRANSFER, WATCH, WHO_AM_I, request,
 )
 from harness.security.attack import GET_SERVERS
 from harness.security.method_actions import METHODS
@@ -24,7 +24,7 @@ SEED, POLICIES = 20261126, 60 if attack.LONG else 6
 # There is no server to add, promote, remove or transfer to. With the right to do so, the call fails with another error.
 CHANGES = (ADD, PROMOTE, REMOVE, TRANSFER)
 # With the right to call them, these fail with another error: there is no such server, cursor, key or bucket, or the default log stays.
-FAILING = (*CHANGES, DELETE_CURSOR, GET_CURSOR, CREATE, CLOSE, DELETE, LATEST, *BUCKET)
+FAILING = (*CHANGES, AWAIT_CURSOR, DELETE_CURSOR, GET_CURSOR, CREATE, CLOSE, DELETE, LATEST, *BUCKET)
 # The right for any log is enough for these.
 FOR_ANY_LOG = (INIT, LIST, ERASURES)
 # These are about the cluster, and need the right for the default log.

@@ -344,6 +344,51 @@ def curl_and_other_sites_can_pass_guards_on(cluster):
     )
 
 
+@check
+def a_narrowed_history_is_read_on_after_its_guard_until_its_records_are_erased(cluster):
+    log = Log(cluster, "snapshots")
+    log.post(*({"key": key, "tags": tags} for key in ("ada", "bob") for tags in (["a"], ["a", "b"], ["b"], ["b", "a"])))
+    equal(log.pages("key=ada&withTag=a&withTag=b&limit=1")[:2], [[1], [3]])
+    first = log.get("key=ada&limit=3")
+    guard = log.guard(f"key=ada&limit=3&offset={first.headers['stream-next-offset']}")
+    equal(log.erase(keys=["Ym9i"]).status, 200)
+    stored(log.post({"key": "ada"}), 8)
+
+    def read_on(guard):
+        return log.ask("GET", "/v1/stream/snapshots?view=records", headers={"Distlog-Guard": guard})
+    equal(offsets(later := read_on(guard)), [8])
+    equal(offsets(read_on(later.headers["distlog-guard"])), [])
+    equal(log.erase(keys=["YWRh"], withTags=["Yg=="]).status, 200)
+    refused(read_on(later.headers["distlog-guard"]), 412, "GUARD_STALE")
+    equal(offsets(log.get("key=ada")), [0, 8])
+
+
+@check
+def a_filtered_worker_stores_an_output_with_an_id_once(cluster):
+    log, as_json = Log(cluster, "managed"), {"Content-Type": "application/json"}
+    log.post({"key": "a", "tags": ["placed"]}, {"key": "b"})
+
+    def call(method, **request):
+        return log.ask("POST", f"/log.v1.Groups/{method}", json.dumps({"group": "manager", **request}), as_json).json()
+
+    def work(value):
+        def turn(**body):
+            body |= {"worker": "w", "instance": "1", "logs": ["managed"], "wait": 0}
+            answer = log.ask("POST", "/v1/groups/manager/work", json.dumps(body), as_json)
+            equal(answer.status, 200, answer.body)
+            return answer.json()
+        taken = turn(tagFilter=["placed"])
+        equal([record["offset"] for record in taken["records"]], [0])
+        equal(call("AwaitGroup", offset=0).get("passed"), None)
+        output = {"log": "managed", "key": "a", "id": "ship-a", "value": value}
+        turn(receipt=taken["receipt"], results=[{"id": taken["records"][0]["id"], "outputs": [output]}], leave=True)
+        return call("AwaitGroup", offset=0).get("passed")
+    for value, passed in ("shipped", True), ("shipped", True), ("other", None):
+        equal(work(value), passed, value)
+        equal(offsets(log.get("key=a")), [0, 2])
+        call("ResetGroup", start={"start": "START_EARLIEST"})
+
+
 if __name__ == "__main__":
     checks.give_up_after(300)
     with servers.Workspace() as workspace:

@@ -129,6 +129,33 @@ def a_history_is_shown_newest_first_in_pages(dev, context):
 
 
 @check
+def a_tag_is_looked_up_and_a_history_has_a_link(dev, context):
+    client = logclient.Client(dev.nodes[2])
+    client.create("tagged", index=pb.TOGGLE_ON)
+    records = [pb.Record(key=b"ada" if number % 2 else b"bob", value=b"v",
+                         headers=[{"name": "distlog-tag", "value": ODD.encode()}] * (number % 3 == 0)) for number in range(10)]
+    client.log.Produce(pb.ProduceRequest(log="tagged", records=records), timeout=checks.HANG)
+    page = visit(dev, context, "tagged")
+    until(page, "#following", "Following")
+    page.fill("#tag", ODD)
+
+    def shows(status, offsets):
+        until(page, "#following", status)
+        until(page, "#records tbody", "(?s)^" + r"\s.*\n".join(map(str, offsets)) + r"\s")
+        equal(page.locator("#records td:first-child").all_inner_texts(), list(map(str, offsets)))
+    press(page, "Show")
+    shows("^4 found", [0, 3, 6, 9])
+    press(page, "History")
+    shows("^4 records of the tag", [9, 6, 3, 0])
+    page.fill("#key", "ada")
+    press(page, "History")
+    shows("^2 records of the key and the tag", [9, 3])
+    page.reload()
+    shows("^2 records of the key and the tag", [9, 3])
+    equal((page.input_value("#tag"), page.errors), (ODD, []))
+
+
+@check
 def the_page_has_only_the_rights_of_its_viewer(dev, context):
     page = visit(dev, context, "orders", token=False)
     until(page, "#title", "Sign in")

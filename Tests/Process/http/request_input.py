@@ -109,7 +109,8 @@ def a_key_selects_its_records(cluster: kafkas.Cluster) -> None:
     end = {"stream_next_offset": offset(19), "stream_up_to_date": "true"}
     equal([has(stream.get(f"key={key}"), **end).body for key in ("bob", "b+b", "eve")], [b"12", b"3", b""])
     equal([each["offset"] for each in stream.get("key=bob&view=records").json()], [15, 17])
-    equal(has(stream.get("key=bob&limit=1"), stream_next_offset=offset(16)).body, b"1")
+    equal(has(stream.get("key=bob&limit=1"), stream_next_offset=f"{offset(16)}.1.1").body, b"1")
+    equal(has(stream.get(f"key=bob&offset={offset(16)}.1.1"), **end).body, b"2")
 
     every, bobs = (stream.events(f"view=records&offset=19{key}") for key in ("", "&key=bob"))
     values, poll = stream.events("offset=18&key=bob"), stream.begin("offset=19&live=long-poll&key=bob&timeout=300")

@@ -28,7 +28,8 @@ METHODS = {method.name: method for service in pb.DESCRIPTOR.services_by_name.val
 CHANGE_NOTHING = """Produce ProduceStream ProduceAll InitProducer Consume ConsumeStream GetLatest GetServers WatchServers
     DescribeLog ListLogs FindOffset GetCursor ListCursors GetStatus Checksum Backup VerifyBucket ListTransactions WhoAmI
     CheckAccess ListUsers ListRules JoinGroup HeartbeatGroup ReadGroup CommitGroup LeaveGroup DescribeGroup ListGroups
-    ReadRedriven DescribeQueue ListQueues WorkQueue GetJob ListJobs ListJobErrors ListSchedules ListErasures""".split()
+    AwaitCursor AwaitGroup ReadRedriven DescribeQueue ListQueues WorkQueue GetJob ListJobs ListJobErrors
+    ListSchedules ListErasures""".split()
 TESTED_WITH_A_BUCKET = ["SaveBucket", "TakeOverBucket", "DiscardRestorePoint"]
 KAFKA_CHANGES_NOTHING = """ApiVersions Fetch FindCoordinator Heartbeat InitProducerId JoinGroup LeaveGroup OffsetCommit
     OffsetFetch OffsetForLeaderEpoch Produce SaslAuthenticate SaslHandshake SyncGroup AddOffsetsToTxn AddPartitionsToTxn EndTxn

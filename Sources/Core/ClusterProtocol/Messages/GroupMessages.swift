@@ -106,6 +106,8 @@ package struct GroupOrigin: TableDrivenMessage, Equatable {
   package var byLog = false
   /// Whether `logs` is one name, that of a partitioned log.
   package var isPartitioned = false
+  /// Sorted. If there are any, the group gets only records with one of them. Needs feature level 12.
+  package var tags: [String] = []
 
   package init() {}
 
@@ -118,6 +120,7 @@ package struct GroupOrigin: TableDrivenMessage, Equatable {
     .uint32(5, "slots", \.slots),
     .bool(6, "by_log", \.byLog),
     .bool(7, "is_partitioned", \.isPartitioned),
+    .strings(8, "tags", \.tags),
   ]
 }
 

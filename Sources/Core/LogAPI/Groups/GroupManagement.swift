@@ -10,6 +10,7 @@ package struct GroupConfig: APIMessage {
   package var deadLetterLog = ""
   package var maxAttempts: UInt32 = 0
   package var retryMs: UInt32 = 0
+  package var tags: [String] = []
 
   package init() {}
 
@@ -22,6 +23,7 @@ package struct GroupConfig: APIMessage {
     .string(6, "dead_letter_log", \.deadLetterLog),
     .uint32(7, "max_attempts", \.maxAttempts),
     .uint32(8, "retry_ms", \.retryMs),
+    .strings(9, "tags", \.tags),
   ]
 }
 

@@ -43,7 +43,7 @@ struct Eraser {
     try Self.validate(request)
     self.request = request
     self.call = call
-    finder = ErasureFinder(request, call)
+    finder = try ErasureFinder(request, call)
     step = ErasureStep(of: request.log, by: call.caller.subject, isUrgent: request.now)
   }
 
@@ -54,6 +54,9 @@ struct Eraser {
     guard !terms.contains([]) else { throw .invalid(field, "none of them may be empty") }
     guard terms.count <= EraseRequest.maxTerms else {
       throw .invalid(field, "\(terms.count) are too many: the limit is \(EraseRequest.maxTerms)")
+    }
+    guard request.withTags.isEmpty || !terms.isEmpty else {
+      throw .invalid("with_tags", "narrows keys or tags: name those too")
     }
     guard [!terms.isEmpty, !request.offsets.isEmpty, request.deleted].count(where: { $0 }) == 1
     else { throw .invalid("keys", "give either keys, or tags, or offsets, or `deleted`") }
@@ -211,7 +214,7 @@ struct Eraser {
         // A log gets its tombstones once, after the last record that has to go.
         if place == chunks.count - 1 {
           marks.missed = finding.missed
-          if finder.ends[log.id] == nil, !request.keys.isEmpty {
+          if finder.ends[log.id] == nil, request.endsKeys {
             marks.keys = finding.lastOfKeys.sorted { $0.value.offset < $1.value.offset }.map(\.key)
           }
         }

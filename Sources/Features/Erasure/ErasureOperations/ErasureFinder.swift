@@ -34,10 +34,10 @@ struct ErasureFinder {
 
   private var core: LogServiceCore { call.core }
 
-  init(_ request: EraseRequest, _ call: MethodCall) {
+  init(_ request: EraseRequest, _ call: MethodCall) throws(OperationError) {
     self.request = request
     self.call = call
-    terms = TermSet(request.terms)
+    terms = try TermSet(request.terms).narrowed(checking: request.withTags)
     counts = terms.terms.map { _ in 0 }
   }
 
@@ -70,7 +70,7 @@ struct ErasureFinder {
         if target.log?.compacts == true { finding.tombstones = erasures.tombstones(in: target.id) }
         try await search(for: &finding, in: scope, state)
         let all: [ErasureFinding] =
-          request.keys.isEmpty ? try await EarlierValues.around(finding, state, call) : [finding]
+          request.endsKeys ? [finding] : try await EarlierValues.around(finding, state, call)
         found[target.id] = all.filter { !$0.isEmpty }
         guard all.last?.endedKeys.isEmpty == false || !origins.isEmpty else { continue }
         for each in all where addOrigins(of: each) { hasNewOrigins = true }
@@ -127,6 +127,7 @@ struct ErasureFinder {
   private func places(ofTermsIn hit: ErasureSearch.Hit) -> [Int] {
     var places: [Int] = []
     hit.withContent { content in
+      guard terms.hasRequired(content) else { return }
       RecordTerm.forEach(in: content) { kind, bytes in
         if let place = terms.place(of: kind, bytes), !places.contains(place) {
           places.append(place)
@@ -178,12 +179,14 @@ struct ErasureFinder {
         header.value = Array(pair.value.utf8)
         return header
       }
-      guard job.serialized().withUnsafeBytes(terms.firstMatch) != nil else { continue }
+      guard !terms.isEmpty, job.serialized().withUnsafeBytes(terms.matches) else { continue }
       remains.leave(schedule: schedule.name, of: target.name)
     }
   }
 }
 
 extension EraseRequest {
+  /// Whether all records of its keys go, so that a compacted log gets tombstones for them.
+  var endsKeys: Bool { !keys.isEmpty && withTags.isEmpty }
   var terms: [RecordTerm] { keys.map { RecordTerm(.key, $0) } + tags.map { RecordTerm(.tag, $0) } }
 }

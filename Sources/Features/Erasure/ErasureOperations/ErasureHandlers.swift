@@ -13,9 +13,11 @@ extension EraseRequest: DetailedRequest {
   /// A key or tag may name the very person who is erased.
   var audited: [UInt8]? {
     var shown: EraseRequest = self
-    (shown.keys, shown.tags) = ([], [])
+    (shown.keys, shown.tags, shown.withTags) = ([], [], [])
     return dryRun ? nil : shown.serialized()
   }
+
+  var newField: String? { withTags.isEmpty ? nil : "narrowing by tags" }
 }
 
 extension MethodCall {

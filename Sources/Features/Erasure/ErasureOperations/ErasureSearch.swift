@@ -147,8 +147,7 @@ struct ErasureSearch: ReadResult, Sendable {
   }
 
   private mutating func take(_ run: RecordRun, of part: PartHeader?) {
-    for record in StoredRecords(run)
-    where terms.isEmpty || terms.firstMatch(in: record.content) != nil {
+    for record in StoredRecords(run) where terms.matches(record.content) {
       let bytes: UInt64 = part?.bytes(ofRecord: record.offset, size: record.field.count) ?? 0
       hits.append(Hit(record, bytes: bytes, logTime: part?.logTime ?? 0))
     }

@@ -87,12 +87,14 @@ extension Command {
   package static func group(_ request: GroupRequest) -> Command { .coordinated(request) }
 }
 
-/// A group as a client describes it. Numbers that are 0 and an empty dead-letter log are left open.
+/// A group as a client describes it. Numbers that are 0, no tags and an empty dead-letter log are left open.
 package struct GroupDefinition: Sendable {
   /// Names and prefixes, sorted, each once. Not empty.
   package let logs: [String]
   package var slots: UInt32 = 0
   package var isByLog = false
+  /// Sorted by their bytes, each once.
+  package var tags: [String] = []
   /// Whether the source was one partitioned log when `position` was looked up.
   package var isPartitioned = false
   package var settings = GroupSettings()
@@ -112,6 +114,7 @@ package struct GroupDefinition: Sendable {
     var origin = GroupOrigin()
     (origin.logs, origin.slots, origin.byLog) = (logs, slots == 0 ? 64 : slots, isByLog)
     origin.isPartitioned = isPartitioned
+    origin.tags = tags
     return origin
   }
 }
@@ -238,7 +241,7 @@ package enum GroupRefusal: Error, Equatable, Sendable {
   case exists
   /// A group of Kafka clients has this name.
   case kafkaGroup
-  /// The group has another source, or other slots.
+  /// The group has another source, or other tags or slots.
   case mismatch(GroupOrigin)
   /// The slot has another owner, epoch or position. Nil: the caller is no member.
   case fenced(GroupSlotState?)

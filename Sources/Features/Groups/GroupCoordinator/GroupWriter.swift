@@ -1,3 +1,4 @@
+import Terms
 import ClusterProtocol
 import CommitLog
 import Mutants
@@ -171,7 +172,8 @@ struct GroupWriter {
   {
     let origin = group.source.origin
     guard definition.logs == origin.logs, [0, origin.slots].contains(definition.slots),
-      origin.byLog || !definition.isByLog
+      origin.byLog || !definition.isByLog,
+      definition.tags.isEmpty || GroupSource(definition.origin).filter == group.source.filter
     else { throw .mismatch(origin) }
   }
 
@@ -265,7 +267,7 @@ struct GroupWriter {
     // Without the log, the entry is refused.
     guard let log = builder.existingLog(name) else { return }
     var first: UInt64 = log.end
-    for request in outputs?.requests ?? []
+    for request in outputs?.requests.withoutRepeats ?? []
     where builder.find(request.log ?? GroupSource.defaultLog)?.id == log.id {
       first += UInt64(request.records.count)
     }

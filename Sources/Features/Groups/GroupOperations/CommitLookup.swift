@@ -135,7 +135,7 @@ struct CommitLookup {
     var known: ConsumerGroup = group
     var slot: GroupSlotState { known.slots[Int(step.slot)] }
     var source: SourceLookup {
-      SourceLookup(source: group.source, runner: core.runner, state: core.runner.logs, reach: .disk)
+      SourceLookup(group.source, on: core, reach: .disk)
     }
     var end: UInt64 { slot.isRedriving ? slot.redriveEnd : source.end }
     let stableEnd: UInt64 = slot.isRedriving ? end : source.stableEnd(from: step.to)

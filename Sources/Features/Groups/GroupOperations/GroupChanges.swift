@@ -12,8 +12,8 @@ import Protobuf
 /// submits the command.
 struct GroupChanges {
   private static let maxCommitBytes: Int = 4 << 20
-  private static let maxChosenLetters: Int = 10_000
-  private static let maxResetTries: Int = 20
+  static let maxChosenLetters: Int = 10_000
+  static let maxResetTries: Int = 20
 
   let core: LogServiceCore
   /// A valid name, for which the caller has the action `group`.
@@ -23,18 +23,18 @@ struct GroupChanges {
   // MARK: Rights
 
   /// What it takes to create or move a group with this source.
-  private func needs(toMove source: GroupSource) -> [Requester.Right] {
+  func needs(toMove source: GroupSource) -> [Requester.Right] {
     source.patterns.map { ("consume", $0) } + needs(toHold: source)
   }
 
   /// A group is a cursor on each log of its source.
-  private func needs(toHold source: GroupSource) -> [Requester.Right] {
+  func needs(toHold source: GroupSource) -> [Requester.Right] {
     needs("cursor", onEachLogOf: source)
   }
 
   /// Only a rule for a whole prefix matches it with its star, but others may deny some of its logs. Takes time for each
   /// denial, not for each log.
-  private func needs(_ action: String, onEachLogOf source: GroupSource) -> [Requester.Right] {
+  func needs(_ action: String, onEachLogOf source: GroupSource) -> [Requester.Right] {
     func names(_ prefix: String, limit: Int) -> [String] {
       core.logs(prefix, after: "", limit: limit) { !core.isQueue($0) }.map(\.name)
     }
@@ -138,7 +138,7 @@ struct GroupChanges {
 
   /// Submits an action with settings, which creates the group if it does not exist.
   /// - Parameter writesLetters: whether the caller needs the dead-letter log even if it does not name it.
-  private func define(
+  func define(
     _ config: GroupConfig?, _ start: GroupStart?, existing: ConsumerGroup?,
     writesLetters: Bool = true,
     _ action: (GroupDefinition) -> GroupRequest.Action
@@ -199,7 +199,7 @@ struct GroupChanges {
     await lookup.addProgress(to: &commit)
     await lookup.addQueueHead(to: &commit)
     guard commit.steps.contains(where: { $0.error != nil || $0.isAttempt }) else {
-      return try await assignment(submit(.commit(commit), to: group, by: rights))
+      return try await assignment(submit(commit, to: group, by: rights))
     }
     var outcome: GroupOutcome = try await submitPart(of: &commit, to: group, needing: needed)
     // An error would say that nothing is stored. The records of a refused part are handled again.
@@ -220,179 +220,29 @@ struct GroupChanges {
     let later: [SlotStep] = try await CommitLookup(changes: self, group: group)
       .addRecords(to: &part, needing: &needed)
     commit = GroupCommit(member: commit.member, steps: later)
-    return try await submit(.commit(part), to: group, by: caller.require(needed, in: name))
+    return try await submit(part, to: group, by: caller.require(needed, in: name))
   }
 
-  // MARK: Operators
-
-  func update(_ request: UpdateGroupRequest) async throws(OperationError) -> GroupInfo {
-    let config: GroupConfig = request.config ?? GroupConfig()
-    let conflicts: [(field: String, other: String, exists: Bool)] = [
-      ("pause", "resume", request.pause && request.resume),
-      ("clear_max_attempts", "max_attempts", request.clearMaxAttempts && config.maxAttempts > 0),
-      (
-        "clear_dead_letter_log", "dead_letter_log",
-        request.clearDeadLetterLog && !config.deadLetterLog.isEmpty
-      ),
-    ]
-    if let conflict = conflicts.first(where: \.exists) {
-      throw .invalid(conflict.field, "cannot be combined with `\(conflict.other)`")
-    }
-    let hasSettings: Bool =
-      request.clearMaxAttempts || request.clearDeadLetterLog || !config.serialized().isEmpty
-    guard hasSettings || request.pause || request.resume else {
-      throw .invalid(
-        "config",
-        "the request changes nothing. To end a pause, set `resume`; `pause: false` does not")
-    }
-    let outcome: GroupOutcome = try await define(
-      config, nil, existing: existing(), writesLetters: false
-    ) {
-      var update: GroupUpdate = GroupUpdate($0)
-      update.definition.settings.wasSet = hasSettings && core.recordsUpdates
-      update.clearsMaxAttempts = request.clearMaxAttempts
-      update.clearsDeadLetterLog = request.clearDeadLetterLog
-      if request.pause || request.resume { update.isPaused = request.pause }
-      return .update(update)
-    }
-    var result: GroupInfo = try await info(outcome)
-    if let group = outcome.group {
-      result.notes += GroupNotes.notes(on: request, updated: group, isPaused: result.paused)
-    }
-    return result
-  }
-
-  func redrive(_ request: RedriveGroupRequest) async throws(OperationError) -> RedriveGroupResponse
+  /// Submits a commit with the verdicts on the ids of its outputs.
+  func submit(_ given: GroupCommit, to group: ConsumerGroup, by rights: CallRights)
+    async throws(OperationError) -> GroupOutcome
   {
-    let (group, redrive, rights) = try await authorize(request)
-    let outcome: GroupOutcome = try await submit(.redrive(redrive), to: group, by: rights)
-    var response = RedriveGroupResponse()
-    (response.count, response.group) = (outcome.redriven, try await info(outcome))
-    return response
-  }
-
-  /// Any server can answer this.
-  func preview(_ request: RedriveGroupRequest) async throws(OperationError) -> RedrivePreview {
-    let (group, redrive, _) = try await authorize(request)
-    let state: CommittedLogs = core.runner.logs
-    do {
-      return RedrivePreview(
-        count: try redrive.count(in: group, of: state.groups, state.named, start: state.start))
-    } catch {
-      throw OperationError(error, of: name)
+    var commit: GroupCommit = given
+    let check = OutputCheck(on: core, for: caller.subject)
+    while true {
+      let conflicts: [OutputSearch.Conflict] = try await check.search(&commit.outputs)
+      if let first = conflicts.first { throw OperationError(first, others: conflicts.dropFirst()) }
+      let outcome: CommandOutcome = try await request(.commit(commit), to: group, by: rights)
+      guard case .log(let failure)? = outcome.answer(as: GroupRefusal.self), failure.asksForSearch
+      else { return try result(of: outcome, mayBeRepeated: true) }
+      try await check.prepareRepeat()
     }
-  }
-
-  private func authorize(_ request: RedriveGroupRequest) async throws(OperationError)
-    -> (ConsumerGroup, GroupRedrive, CallRights)
-  {
-    guard request.all == request.offsets.isEmpty, request.offsets.count <= Self.maxChosenLetters
-    else {
-      throw .invalid("offsets", "give either `all`, or 1 to \(Self.maxChosenLetters) offsets")
-    }
-    let group: ConsumerGroup = try await existing()
-    let state: CommittedLogs = core.runner.logs
-    let current: UInt64? = state.named.id(of: group.settings.deadLetterLog)
-    // Letters may also wait in logs that the group had earlier.
-    var logs: Set<UInt64> =
-      request.all ? Set(group.letters.live(start: state.start).map(\.log)) : []
-    if let current { logs.insert(current) }
-    let names: [String] = logs.sorted().compactMap { state.named.name(of: $0) }
-    let rights: CallRights = try caller.require(
-      needs(toMove: group.source) + names.map { ("consume", $0) }, in: name)
-    var choice: GroupRedrive.Choice = .all(logs: logs.sorted())
-    if let first = request.offsets.first {
-      guard let current else { throw OperationError(.notALetter(offset: first), of: name) }
-      choice = .offsets(Set(request.offsets), log: current)
-    }
-    return (group, GroupRedrive(choice, discards: request.discard), rights)
-  }
-
-  func delete(_: DeleteGroupRequest) async throws(OperationError) -> DeleteGroupResponse {
-    guard let group = try await find() else {
-      if try await core.kafkaGroups.deleteIfPresent(name, by: caller) { return .init() }
-      throw .noSuchGroup(name)
-    }
-    _ = try await submit(
-      .delete, to: group, by: caller.require(needs(toHold: group.source), in: name))
-    return DeleteGroupResponse()
-  }
-
-  func reset(_ request: ResetGroupRequest) async throws(OperationError) -> GroupInfo {
-    let group = try await existing()
-    let rights = try caller.require(needs(toMove: group.source), in: name)
-    let start: SourceStart = try await SourceStart(request.start, in: group.source, self)
-    var search: ReplaySearch = ReplaySearch(from: start, self)
-    let outdated: OperationError = OperationError(GroupRefusal.newLetters, of: name)
-    for _ in 0..<Self.maxResetTries {
-      let replayed: ReplayedLetters = try await search.letters(
-        of: core.runner.logs.groups[name] ?? group)
-      do throws(OperationError) {
-        let action: GroupRequest.Action = .reset(
-          position: start.position, asOf: start.asOf, startOffsets: start.offsets,
-          replayed: replayed)
-        return try await info(submit(action, to: group, by: rights))
-      } catch {
-        guard error.reason == outdated.reason else { throw error }
-      }
-    }
-    throw outdated
-  }
-
-  /// Any server can answer this.
-  func previewReset(to start: GroupStart) async throws(OperationError) -> ResetPreview {
-    let group: ConsumerGroup = try await existing()
-    try caller.require(needs(toMove: group.source), in: name)
-    let target: SourceStart = try await SourceStart(start, in: group.source, self)
-    let (preview, end): (ResetPreview, UInt64) = try await core.lookUp(
-      in: group.source, for: caller.subject
-    ) { (lookup) throws(CommitLogError) -> (ResetPreview, UInt64) in
-      (try ResetPreview(moving: group, to: target, in: lookup), lookup.end)
-    }
-    guard target.position <= end else {
-      throw OperationError(GroupRefusal.beyondEnd(end), of: name)
-    }
-    return preview
-  }
-
-  func skip(_ request: SkipGroupRecordRequest) async throws(OperationError) -> GroupInfo {
-    let group = try await existing()
-    try caller.require(needs(toMove: group.source), in: name)
-    guard request.slot < group.slots.count else {
-      throw OperationError(.noSuchSlot(request.slot, count: group.slots.count), of: name)
-    }
-    let slot = group.slots[Int(request.slot)]
-    guard slot.position == request.position,
-      request.redrivePosition == (slot.isRedriving ? slot.redriven : 0)
-    else {
-      throw OperationError(.slotMoved(position: slot.position), of: name)
-    }
-    // If the blocking record has been deleted, the next one is not what the operator means.
-    let found = try await core.lookUp(in: group.source, for: caller.subject) {
-      (lookup) throws(CommitLogError) in
-      if slot.hasSuspect { return try lookup.record(at: slot.workPosition, for: slot, of: group) }
-      guard slot.isRedriving else { return try lookup.next(in: slot.slot, from: slot.position) }
-      return try lookup.first(
-        in: [slot.slot: slot.redriven..<slot.redriveEnd], of: group, limit: SourceLookup.maxScanned)
-    }
-    guard let found else {
-      throw OperationError(
-        reason: .nothingToSkip,
-        "no record blocks slot \(slot.slot), and it has none among the next \(SourceLookup.maxScanned) of the source"
-      )
-    }
-    let outcome = try await submit(
-      .skip(
-        slot: slot.slot, from: slot.workPosition, to: found.position + 1,
-        isRedriving: slot.isRedriving), to: group,
-      by: caller.require(needs(toMove: group.source) + [("cursor", found.log)], in: name))
-    return try await info(outcome)
   }
 
   // MARK: The coordinator
 
   /// The group with all acknowledged changes, which a new or deposed leader may not have applied.
-  private func find() async throws(OperationError) -> ConsumerGroup? {
+  func find() async throws(OperationError) -> ConsumerGroup? {
     try await core.runner.catchUp()
     return core.runner.logs.groups[name]
   }
@@ -408,7 +258,7 @@ struct GroupChanges {
     group?.member(id)?.subject.isExactly(caller.subject) == true
   }
 
-  private func group(of member: UInt64) async throws(OperationError) -> ConsumerGroup {
+  func group(of member: UInt64) async throws(OperationError) -> ConsumerGroup {
     if let group = core.runner.logs.groups[name], isMember(member, of: group) { return group }
     let group = try await existing()
     guard isMember(member, of: group) else { throw OperationError(.fenced(nil), of: name) }
@@ -416,9 +266,18 @@ struct GroupChanges {
   }
 
   /// - Parameter group: the one for whose source the rights were checked.
-  private func submit(
+  func submit(
     _ action: GroupRequest.Action, to group: ConsumerGroup? = nil, by rights: CallRights?
   ) async throws(OperationError) -> GroupOutcome {
+    try result(
+      of: await request(action, to: group, by: rights), mayBeRepeated: action.mayBeRepeated)
+  }
+
+  func request(
+    _ action: GroupRequest.Action, to group: ConsumerGroup?, by rights: CallRights?
+  )
+    async throws(OperationError) -> CommandOutcome
+  {
     let request = GroupRequest(name, subject: caller.subject, action, groupID: group?.id)
     if let bytes = action.limitedBytes(in: group) {
       await core.groupFeature.rate.wait(caller.subject)
@@ -426,13 +285,18 @@ struct GroupChanges {
       guard !Task.isCancelled else { throw .deadlineExceeded }
       core.groupFeature.rate.count(caller.subject, textBytes: name.utf8.count + bytes, entry: nil)
     }
-    let outcome = await core.runner.request(.group(request), by: rights)
+    return await core.runner.request(.group(request), by: rights)
+  }
+
+  func result(of outcome: CommandOutcome, mayBeRepeated: Bool) throws(OperationError)
+    -> GroupOutcome
+  {
     if let result = outcome.answer(as: GroupOutcome.self) { return result }
     if let refusal = outcome.answer(as: GroupRefusal.self) {
       throw OperationError(refusal, of: name)
     }
     throw OperationError(
-      core.runner.failure(of: outcome) ?? .noLeader, isIdempotent: action.mayBeRepeated)
+      core.runner.failure(of: outcome) ?? .noLeader, isIdempotent: mayBeRepeated)
   }
 
   private func assignment(_ outcome: GroupOutcome) throws(OperationError) -> GroupAssignment {
@@ -443,7 +307,7 @@ struct GroupChanges {
     return assignment
   }
 
-  private func info(_ outcome: GroupOutcome) async throws(OperationError) -> GroupInfo {
+  func info(_ outcome: GroupOutcome) async throws(OperationError) -> GroupInfo {
     guard let group = outcome.group else { throw .noSuchGroup(name) }
     return await core.groups.details(of: group, for: caller)
   }

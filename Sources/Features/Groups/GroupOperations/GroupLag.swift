@@ -1,3 +1,4 @@
+import Terms
 import CommitLog
 import GroupCoordinator
 import LogOperations
@@ -8,6 +9,8 @@ import LogState
 ///
 /// Only a record's key says which slot it has. So the oldest records between the positions are read, and if there are more, the
 /// slots are taken to have the same shares of those. An estimate is never 0, because 0 means that the group is done.
+///
+/// If the group has a filter, only a record's tags say whether it counts at all. Then the sample goes on up to the source's end.
 struct GroupLag {
   /// Limits of the sample. Lists and metrics take one for each group whose slots are apart.
   private static let maxRecords = 2_048
@@ -27,7 +30,12 @@ struct GroupLag {
   init(of positions: [UInt64], in lookup: SourceLookup, effort: Int = 1) throws(CommitLogError) {
     let (lowest, highest) = (positions.min() ?? 0, min(lookup.end, positions.max() ?? 0))
     (records, oldest) = try lookup.backlog(from: lowest)
-    guard records > 0, lowest < highest else { return }
+    guard records > 0 else { return }
+    guard lookup.source.filter.isEmpty else {
+      try countMatches(from: positions, in: lookup, effort)
+      return
+    }
+    guard lowest < highest else { return }
     let ahead = try lookup.backlog(from: highest)
     guard records > ahead.records else { return }
 
@@ -49,6 +57,25 @@ struct GroupLag {
     records += max(1, UInt64(share * Double(unread)))
   }
 
+  /// - Precondition: `records` counts all from the lowest position on.
+  private mutating func countMatches(
+    from positions: [UInt64], in lookup: SourceLookup, _ effort: Int
+  )
+    throws(CommitLogError)
+  {
+    let (sample, next): ([SourceLookup.Found], UInt64) = try Self.sample(
+      (positions.min() ?? 0)..<lookup.end, of: .max, in: lookup, effort)
+    let waiting: [SourceLookup.Found] = sample.filter { $0.position >= positions[Int($0.slot)] }
+    let rest: (records: UInt64, oldest: UInt64) = try lookup.backlog(from: next)
+    let passed: UInt64 = records - min(records, rest.records)
+    sampled = sample
+    isEstimate = rest.records > 0
+    share = isEstimate ? Double(waiting.count) / Double(max(1, passed)) : 0
+    records =
+      UInt64(waiting.count) + (isEstimate ? max(1, UInt64(share * Double(rest.records))) : 0)
+    oldest = try waiting.first.map(lookup.waitingSince) ?? rest.oldest
+  }
+
   /// The lag in each of `logs`, from one sample.
   static func byLog(_ logs: [LogHandle], of positions: [UInt64], in lookup: SourceLookup)
     throws(CommitLogError) -> [UInt64]
@@ -58,7 +85,8 @@ struct GroupLag {
       return logs.map { _ in whole.records }
     }
     let all: [UInt64] = try backlogs(of: logs, from: positions.min() ?? 0, in: lookup)
-    let ahead: [UInt64] = try backlogs(of: logs, from: positions.max() ?? 0, in: lookup)
+    let highest: UInt64 = lookup.source.filter.isEmpty ? positions.max() ?? 0 : lookup.end
+    let ahead: [UInt64] = try backlogs(of: logs, from: highest, in: lookup)
     let samples: [String: [SourceLookup.Found]] = Dictionary(grouping: whole.sampled, by: \.log)
     return logs.indices.map { (place: Int) -> UInt64 in
       let sample: [SourceLookup.Found] = samples[logs[place].name] ?? []
@@ -95,10 +123,14 @@ struct GroupLag {
     var (sample, bytes) = ([SourceLookup.Found](), 0)
     var next = max(range.lowerBound, try lookup.start())
     let skip = lookup.skipping()
+    let isFiltered: Bool = !lookup.source.filter.isEmpty
     for _ in 0..<effort * maxReads {
       guard next < range.upperBound, sample.count < wanted, bytes < effort * maxBytes else { break }
       let limit = wanted - sample.count
-      let (found, after) = try lookup.records(from: next, limit: limit)
+      // A filter may leave nothing of a read, and the bytes of others do not count below.
+      let (found, after) = try lookup.records(
+        from: next, limit: limit, maxBytes: isFiltered ? 64 << 10 : maxBytes,
+        includesOpen: isFiltered)
       next = found.count < limit ? try skip(after) : found[limit - 1].position + 1
       sample += found.prefix(limit).filter { $0.position < range.upperBound }
       bytes += found.reduce(0) { $0 + $1.letter(to: "").bytes }

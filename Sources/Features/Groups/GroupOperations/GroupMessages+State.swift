@@ -1,3 +1,4 @@
+import Terms
 import ClusterProtocol
 import GroupCoordinator
 import LogAPI
@@ -14,9 +15,10 @@ extension GroupDefinition {
   /// - Parameter existing: gives the source, if the client leaves it out.
   init(_ config: GroupConfig, existing: ConsumerGroup?) throws(OperationError) {
     _ = try LogSelection(config.logs)
-    guard config.logs.reduce(0, { $0 + $1.utf8.count }) <= Self.maxSourceBytes else {
+    guard (config.logs + config.tags).reduce(0, { $0 + $1.utf8.count }) <= Self.maxSourceBytes
+    else {
       throw .invalid(
-        "config.logs", "the names and prefixes may have \(Self.maxSourceBytes) bytes in all")
+        "config.logs", "the names, prefixes and tags may have \(Self.maxSourceBytes) bytes in all")
     }
     let implied = Set(config.logs.map(GroupConfig.partitions))
     let given = config.logs.filter { !implied.contains($0) }
@@ -34,6 +36,8 @@ extension GroupDefinition {
         "config.\(field)", "must be \(valid.lowerBound) to \(valid.upperBound), not \(value)")
     }
     (slots, isByLog) = (config.slots, config.byLog)
+    tags = try TermSet(keys: [], tags: config.tags.map { Array($0.utf8) })[.tag]
+      .sorted { $0.lexicographicallyPrecedes($1) }.map { String(decoding: $0, as: UTF8.self) }
     (settings.sessionMs, settings.processingLimitMs) = (config.sessionMs, config.processingLimitMs)
     (settings.maxAttempts, settings.retryMs) = (config.maxAttempts, config.retryMs)
     let (letters, field) = (LogName.canonical(config.deadLetterLog), "config.dead_letter_log")
@@ -52,10 +56,13 @@ extension GroupConfig {
     LogTable.partitionPrefix(of: topic) + "*"
   }
 
+  fileprivate var newField: String? { tags.isEmpty ? nil : "a group with a tag filter" }
+
   init(of group: ConsumerGroup) {
     self.init()
     let (origin, settings) = (group.source.origin, group.settings)
     (logs, slots, byLog) = (origin.logs, origin.slots, origin.byLog)
+    tags = origin.tags
     // With a single name, clients take positions for offsets.
     if origin.isPartitioned { logs += origin.logs.map(Self.partitions) }
     (sessionMs, processingLimitMs) = (settings.sessionMs, settings.processingLimitMs)
@@ -63,6 +70,14 @@ extension GroupConfig {
       settings.deadLetterLog, settings.maxAttempts, settings.retryMs
     )
   }
+}
+
+extension CreateGroupRequest: DetailedRequest {
+  package var newField: String? { config?.newField }
+}
+
+extension JoinGroupRequest: DetailedRequest {
+  package var newField: String? { config?.newField }
 }
 
 extension GroupAssignment {

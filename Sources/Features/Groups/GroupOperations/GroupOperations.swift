@@ -22,6 +22,7 @@ extension MethodRouter {
     add(.commitGroup) { call async throws(OperationError) in
       try await GroupChanges.commit(call)
     }
+    add(.awaitGroup) { call async throws(OperationError) in try await GroupProgressWait.run(call) }
     add(.readRedriven) { call async throws(OperationError) in
       try await call.core.groups.readRedriven(.init(request: call.request), by: call.caller)
     }
@@ -243,8 +244,7 @@ package struct GroupOperations: Sendable {
       return (backlog: (lag.records, lag.oldest), lost: try lookup.lost(of: group))
     }
     info.endPosition =
-      SourceLookup(source: group.source, runner: core.runner, state: core.runner.logs, reach: .disk)
-      .end
+      SourceLookup(group.source, on: core, reach: .disk).end
     // Records that this server cannot read must not make the group look done.
     (info.lag, info.oldestWaitingUnixNano) =
       found?.backlog ?? (isOneLog ? max(lowest, info.endPosition) - lowest : 1, 0)

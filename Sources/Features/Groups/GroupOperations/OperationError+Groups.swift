@@ -23,9 +23,11 @@ extension OperationError {
         reason: .groupMismatch,
         "\(group) belongs to Kafka clients: change it with their tools, or use another name")
     case .mismatch(let origin):
+      let filter: String =
+        origin.tags.isEmpty ? "" : " with the tags \(origin.tags.joined(separator: ", "))"
       self.init(
         reason: .groupMismatch,
-        "\(group) reads \(origin.logs.joined(separator: ", ")) in \(origin.slots) slots by \(origin.byLog ? "log" : "key"), "
+        "\(group) reads \(origin.logs.joined(separator: ", "))\(filter) in \(origin.slots) slots by \(origin.byLog ? "log" : "key"), "
           + "which cannot change: use another group, or delete this one")
     case .fenced(nil):
       self.init(

@@ -14,7 +14,8 @@ extension ResetPreview {
     self.init()
     let target: UInt64 = min(start.position, lookup.end)
     let positions: [UInt64] = group.slots.map(\.position)
-    let afterwards: UInt64 = try lookup.backlog(from: target).records
+    let moved: [UInt64] = positions.map { _ in target }
+    let afterwards: UInt64 = try GroupLag(of: moved, in: lookup, effort: Self.effort).records
     // The lags if only the slots ahead of `target` moved, and if only those behind it did.
     let behind: GroupLag = try .init(
       of: positions.map { min($0, target) }, in: lookup, effort: Self.effort)
@@ -30,7 +31,9 @@ extension ResetPreview {
       let kept: UInt64 = try GroupLag(
         of: positions.map { max($0, target) }, in: both, effort: Self.effort
       ).records
-      let all: UInt64 = try lookup.starting(at: start.offsets).backlog(from: target).records
+      let all: UInt64 = try GroupLag(
+        of: moved, in: lookup.starting(at: start.offsets), effort: Self.effort
+      ).records
       skipped += ahead.records - min(ahead.records, kept)
       repeated = all - min(all, kept)
     }

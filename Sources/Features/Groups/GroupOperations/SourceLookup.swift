@@ -1,3 +1,5 @@
+import Indexing
+import Terms
 import ClusterProtocol
 import CommitLog
 import GroupCoordinator
@@ -23,11 +25,21 @@ struct SourceLookup {
   private static let entriesPerScan: Int = 64
 
   let source: GroupSource
-  let runner: any ReplicaAccess
+  private let core: LogServiceCore
   let state: CommittedLogs
   let reach: Reach
-  var searches: SharedSearches?
 
+  init(
+    _ source: GroupSource, on core: LogServiceCore, asOf state: CommittedLogs? = nil, reach: Reach
+  ) {
+    self.source = source
+    self.core = core
+    self.state = state ?? core.runner.logs
+    self.reach = reach
+  }
+
+  var runner: any ReplicaAccess { core.runner }
+  private var searches: SharedSearches { core.groupFeature.searches }
   private var engine: LogEngine<LinuxDisk> { runner.log.engine }
 
   func reader() -> LogReader<LinuxDisk> { LogReader(engine, reach: reach) }
@@ -67,8 +79,7 @@ struct SourceLookup {
   /// The same source with other start offsets.
   func starting(at offsets: [UInt64: UInt64]) -> SourceLookup {
     SourceLookup(
-      source: GroupSource(source.origin, startOffsets: offsets), runner: runner, state: state,
-      reach: reach, searches: searches)
+      GroupSource(source.origin, startOffsets: offsets), on: core, asOf: state, reach: reach)
   }
 
   /// Nil if no record of the source is there, or if it is deleted or open.
@@ -110,8 +121,8 @@ struct SourceLookup {
     }
   }
 
-  /// How many records the source has from a position on, and the timestamp of the first. Open ones count: without
-  /// lag, a group is taken to be done.
+  /// How many records the source's logs have from a position on, whatever its filter, and the timestamp of the first. Open ones
+  /// count: without lag, a group is taken to be done.
   func backlog(from position: UInt64) throws(CommitLogError) -> (records: UInt64, oldest: UInt64) {
     guard position < end else { return (0, 0) }
     var (count, first) = (UInt64(0), UInt64.max)
@@ -191,7 +202,7 @@ struct SourceLookup {
     var outcome = SharedSearches.Outcome()
     guard !logs.isEmpty else { return outcome }
     let key = SharedSearches.Key(logs, index: index, firstKept: kept)
-    if let known = searches?.outcome(of: key) { return known }
+    if let known = searches.outcome(of: key) { return known }
     var isFinal = true
     for divided in logs {
       let found = try log(id: divided.id)?.first(fromEntry: index, reach: reach)
@@ -203,20 +214,21 @@ struct SourceLookup {
         isFinal = false
       }
     }
-    if isFinal { searches?.add(outcome, of: key) }
+    if isFinal { searches.add(outcome, of: key) }
     return outcome
   }
 
   /// Some records from a position before the end on: at most those of one entry. Without a limit, `next` follows them.
+  /// With a filter, there may be none before `next`.
   func records(
-    from position: UInt64, limit: Int, includesOpen: Bool = false
+    from position: UInt64, limit: Int, maxBytes: Int = 1 << 20, includesOpen: Bool = false
   ) throws(CommitLogError) -> (found: [Found], next: UInt64) {
     var found: [Found] = []
     func add(_ log: LogHandle, _ run: RecordRun, _ start: UInt64) {
       guard found.count < limit else { return }
       let name = log.name
       let logSlot = source.slot(ofLog: name)
-      for record in run.prefix(maxRecords: limit, maxBytes: .max).decoded
+      for record in wanted(in: run, limit: limit)
       where includesOpen || record.offset < log.stableEnd {
         let slot = record.key.withUnsafeBytes {
           source.slot(key: $0, offset: record.offset, logSlot: logSlot)
@@ -230,11 +242,31 @@ struct SourceLookup {
       return (found, GroupPosition.of(index: GroupPosition.index(position) + 1))
     }
     guard let log = onlyLog, log.offsets.contains(position) else { return ([], end) }
+    if let (matches, next) = try source.search(
+      log, in: position..<end, BatchLimits(records: limit, bytes: maxBytes), on: core, reader(),
+      reach: reach)
+    {
+      matches.withRun { add(log, $0, $0.firstOffset) }
+      return (found, next)
+    }
     var cursor = LogCursor(nextOffset: position)
     _ = try reader().read(
-      &cursor, of: log.parts, limit: end, maxRecords: limit, maxBytes: 1 << 20
+      &cursor, of: log.parts, limit: end, maxRecords: limit, maxBytes: maxBytes
     ) { add(log, $0, $0.firstOffset) }
     return (found, cursor.nextOffset)
+  }
+
+  /// The first records of a run that pass the filter.
+  private func wanted(in run: RecordRun, limit: Int) -> [Record] {
+    guard !source.filter.isEmpty else {
+      return run.prefix(maxRecords: limit, maxBytes: .max).decoded
+    }
+    var records: [Record] = []
+    for stored in StoredRecords(run)
+    where records.count < limit && source.filter.matches(stored.content) {
+      records += RecordRun(stored.field, stored.offset..<stored.offset + 1).decoded
+    }
+    return records
   }
 
   /// For several logs: passes the source's live records in the entry of a position to `body`, from that position on.
@@ -268,13 +300,10 @@ extension LogServiceCore {
     _ work: @escaping @Sendable (SourceLookup) throws(CommitLogError) -> Value
   ) async throws(OperationError) -> Value {
     let result = await coldReads.run(for: subject, until: deadline) {
-      [runner, sharedSearches = groupFeature.searches] attempt -> Result<Value, CommitLogError> in
+      [self] attempt -> Result<Value, CommitLogError> in
       func search() -> Result<Value, CommitLogError> {
         Result { () throws(CommitLogError) in
-          try work(
-            SourceLookup(
-              source: source, runner: runner, state: runner.logs, reach: attempt.reach,
-              searches: sharedSearches))
+          try work(SourceLookup(source, on: self, reach: attempt.reach))
         }
       }
       let result = search()

@@ -130,6 +130,7 @@ schemas:
       encoding: &workEncoding {<<: *anyEncoding, description: Of the records' values. As text large numbers stay exact.}
       receipt: &workReceipt {type: [string, "null"], description: That of the last response.}
       results: &workResults {type: [array, "null"], items: {$ref: "#/components/schemas/WorkResult"}}
+      tagFilter: {type: [array, "null"], maxItems: 256, items: {type: string, minLength: 1}, description: The group gets only records with one of these tags. Fixed at its creation.}
       onLost: {enum: [fail, skip, null], default: fail, description: What to do at records that were deleted before the group had handled them.}
       extend: &workExtend {<<: *optionalFlag, description: Only prolong the lease.}
       leave: {<<: *optionalFlag, description: Commit the results and leave the group.}

@@ -70,6 +70,8 @@ paths:
         - &partitions {name: partitions, in: query, description: Means the whole topic., schema: {type: string, enum: [all]}}
         - {name: key, in: query, description: Only records with one of these keys or tags. Repeat it for several., schema: &texts {type: array, items: *text}}
         - {name: tag, in: query, description: Like `key`., schema: *texts}
+        - {name: withTag, in: query, description: "Only records that also have this tag. Repeatable.", schema: {type: array, maxItems: 32, items: {type: string, minLength: 1}}}
+        - {name: Distlog-Guard, in: header, description: "Read on after the history that returned it. 412 if that has changed.", schema: *text}
         - {name: backward, in: query, description: "Newest first, from the end or before `offset`.", schema: {type: boolean}}
         - {name: onLost, in: query, description: "With `partitions`: fail or skip at deleted records.", schema: *text}
         - {name: If-None-Match, in: header, schema: *text}

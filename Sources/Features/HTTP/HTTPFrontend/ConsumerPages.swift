@@ -88,6 +88,7 @@ extension JSONObject {
       set("kind", "group")
       set("name", group.name)
       set("logs", group.config?.logs ?? [])
+      if let tags = group.config?.tags, !tags.isEmpty { set("tagFilter", tags) }
       set("lag", group.lag)
       set("lost", group.lost)
       set("updated", time: group.updatedUnixNano)

@@ -12,7 +12,7 @@ struct RequestInput {
   private static let producerHeaders: [String] = ["producer-id", "producer-epoch", "producer-seq"]
   private static let streamParameters: [String] = [
     "offset", "time", "tail", "live", "cursor", "timeout", "limit", "view", "encoding",
-    "partitions", "key", "tag", "backward", "onLost",
+    "partitions", "key", "tag", "withTag", "backward", "onLost",
   ]
   private static let maxShownBytes: Int = 64
 
@@ -50,7 +50,7 @@ struct RequestInput {
   private func checkQuery(among known: [String]) throws(OperationError) {
     for (name, value) in request.query where !name.isEmpty || !value.isEmpty {
       if known.contains(name) {
-        let mayRepeat: Bool = request.streamPath != nil && (name == "key" || name == "tag")
+        let mayRepeat: Bool = request.streamPath != nil && ["key", "tag", "withTag"].contains(name)
         guard !mayRepeat, request.parameter(name) != value else { continue }
         throw .badRequest("the query has \(name) more than once")
       }
@@ -96,7 +96,7 @@ struct RequestInput {
     case "GET":
       let hasEventIDs: Bool =
         request.parameter("live") == "sse" && (try? StreamQuery.Options(request))?.view != nil
-      return hasEventIDs ? ["last-event-id"] : []
+      return [GuardText.header] + (hasEventIDs ? ["last-event-id"] : [])
     case "POST": return ["stream-closed", "stream-seq", "ce-specversion"] + Self.producerHeaders
     case "PUT":
       return ["stream-closed", "stream-ttl", "stream-expires-at", "distlog-partitions"]
@@ -123,7 +123,9 @@ struct RequestInput {
 
   private func advice(onHeader name: String) -> String {
     if name == "last-event-id" { return "it needs live=sse and view=records" }
-    if name == GuardText.header { return "it needs a POST to /v1/records/<log>" }
+    if name == GuardText.header {
+      return "it needs a POST to /v1/records/<log>, or a GET of /v1/stream/<log>"
+    }
     if name.hasPrefix(CloudEvent.prefix) {
       return "POST a CloudEvent in binary mode to /v1/stream/<log>"
     }

@@ -28,6 +28,8 @@ extension QueueEdit {
         do throws(CommandRefusal) { try serve(request, id: id, mark: mark, &write) } catch {
           write.refuse(id, error)
         }
+        // The builder has to know these ids before it checks those of the next worker.
+        if request.outputs?.verdicts.isEmpty == false { flush(to: &write.builder) }
         flushIfLarge(to: &write.builder)
       } else if case .withdraw(let call) = action {
         if let waiter = queue.waiters.remove(call: call) {

@@ -10,7 +10,7 @@ import Protobuf
 /// The results of a `WorkQueueRequest`, as the coordinator takes them. A job with an invalid output has failed.
 struct JobResults {
   private(set) var verdicts: [JobVerdict] = []
-  private(set) var outputs: GroupOutputs?
+  var outputs: GroupOutputs?
   /// The logs of the outputs, each with the offsets of the jobs that write to it.
   private(set) var logs: [String: [UInt64]] = [:]
   /// Sentences for the worker.
@@ -48,6 +48,23 @@ struct JobResults {
       hasFailed = true
     }
     return hasFailed
+  }
+
+  /// Gives the outputs the verdicts on their ids. The jobs whose outputs conflict fail.
+  mutating func checkIDs(with check: OutputCheck) async throws(OperationError) {
+    while outputs != nil {
+      // By the place of a request: the offset of its job.
+      var jobs: [Int: UInt64] = [:]
+      for verdict in verdicts {
+        guard case .handled(let places) = verdict.kind else { continue }
+        for place in places { jobs[place] = verdict.offset }
+      }
+      var causes: [UInt64: String] = [:]
+      for conflict in try await check.search(&outputs, numbers: jobs.keys.sorted()) {
+        if let job = jobs[conflict.request] { causes[job] = OperationError(conflict).message }
+      }
+      guard fail(byOutputs: causes) else { return }
+    }
   }
 
   private mutating func failure(of offset: UInt64, byOutput why: String) -> JobVerdict.Kind {

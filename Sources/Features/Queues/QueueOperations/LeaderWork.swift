@@ -92,8 +92,11 @@ struct LeaderWork {
   {
     try failDenied(&results)
     var next: WorkerRequest = request
-    (next.outputs, next.call) = (results.outputs, call)
+    next.call = call
+    let check = OutputCheck(on: queue.core, for: caller.subject)
     while true {
+      try await results.checkIDs(with: check)
+      next.outputs = results.outputs
       next.results = results.verdicts
       // The worker is to log the refusal of an output at once.
       if !results.remarks.isEmpty { next.waitMs = 0 }
@@ -110,10 +113,16 @@ struct LeaderWork {
       } catch {
         guard case .outputs(let refused)? = outcome.answer(as: JobRefusal.self) else { throw error }
         var causes: [UInt64: String] = [:]
+        var isOutdated: Bool = false
         for job in refused where job.fullQueue == nil {
-          causes[job.offset] = OperationError(job.failure).message
+          if job.failure.asksForSearch {
+            if !isOutdated { try await check.prepareRepeat() }
+            isOutdated = true
+          } else {
+            causes[job.offset] = OperationError(job.failure).message
+          }
         }
-        guard results.fail(byOutputs: causes) else { throw error }
+        guard results.fail(byOutputs: causes) || isOutdated else { throw error }
       }
     }
   }

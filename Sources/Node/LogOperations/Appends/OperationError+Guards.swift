@@ -23,13 +23,7 @@ extension OperationError {
         reason: .invalidArgument,
         "records[].headers: two records for the log \"\(log)\" have the same id: give it to only one",
         metadata: [("log", log), ("term", "id")])
-    case .restored: self.init(stale: "restored", why, "the cluster was restored or recovered")
-    case .recreated:
-      self.init(
-        stale: "recreated", why, "it is from another log, or one that was deleted and created again"
-      )
-    case .removed: self.init(stale: "removed", why, "records after its offset were removed")
-    case .erased: self.init(stale: "erased", why, "records that it may cover were erased")
+    case .restored, .recreated, .removed, .erased: self.init(stale: why, "nothing was written")
     case .beyondEnd:
       let ends: ArraySlice<UInt64> = why.numbers.dropFirst()
       self = .offsetOutOfRange(offset: why.number, available: (ends.min() ?? 0)..<(ends.max() ?? 0))
@@ -63,10 +57,21 @@ extension OperationError {
       metadata: [("log", why.log), ("offset", "\(why.number)"), ("term", term)])
   }
 
-  private init(stale cause: String, _ why: GuardRefusal, _ text: String) {
+  /// For a read that was to go on after a guard.
+  init(staleStart why: GuardRefusal) { self.init(stale: why, "read the history from its start") }
+
+  private init(stale why: GuardRefusal, _ consequence: String) {
+    let (cause, text): (String, String) =
+      switch why.kind {
+      case .restored: ("restored", "the cluster was restored or recovered")
+      case .recreated:
+        ("recreated", "it is from another log, or one that was deleted and created again")
+      case .removed: ("removed", "records after its offset were removed")
+      default: ("erased", "records that it may cover were erased")
+      }
     self.init(
       reason: .guardStale,
-      "the guard for the log \"\(why.log)\" cannot be checked, because \(text): nothing was written",
+      "the guard for the log \"\(why.log)\" cannot be checked, because \(text): \(consequence)",
       metadata: [("log", why.log), ("cause", cause)])
   }
 }

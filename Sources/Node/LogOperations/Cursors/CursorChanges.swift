@@ -13,6 +13,7 @@ extension MethodRouter {
     add(.deleteCursor, MethodCall.deleteCursor)
     add(.getCursor, MethodCall.getCursor)
     add(.listCursors, MethodCall.listCursors)
+    add(.awaitCursor, MethodCall.awaitCursor)
   }
 }
 
@@ -25,6 +26,15 @@ extension MethodCall {
   fileprivate func getCursor(_ request: GetCursorRequest) async throws(OperationError) -> CursorInfo
   {
     try await core.cursors.get(request)
+  }
+
+  fileprivate func awaitCursor(_ request: AwaitCursorRequest) async throws(OperationError)
+    -> AwaitResponse
+  {
+    try Cursors.check(request.log, request.name)
+    try core.refuseQueue(request.log, lacking: "cursors")
+    return try await ProgressWait(self, waitMs: request.waitMs)
+      .run(untilCursor: request.name, passes: request.offset, in: request.log)
   }
 
   fileprivate func listCursors(_ request: ListCursorsRequest) async throws(OperationError)

@@ -9,6 +9,8 @@ final class FilteredRead {
   /// The result of a step.
   struct Found {
     let records: [FilteredRecord]
+    /// As in `TermSearch`.
+    let narrowedOut: UInt64
     let unsearched: Range<UInt64>
     /// The lowest offset that the step has passed, or would have.
     let lowest: UInt64
@@ -23,7 +25,8 @@ final class FilteredRead {
 
   /// How many more records the read may return.
   private(set) var remaining: UInt64
-  private(set) var delivered: UInt64 = 0
+  /// How many records with one of the terms it has passed, also if they lacked a required tag. Its guard covers those.
+  private(set) var passed: UInt64 = 0
   /// Until it is delivered.
   var found: Found?
   private let context: ReadContext
@@ -76,7 +79,7 @@ final class FilteredRead {
       let rest: Range<UInt64> = search.unsearched
       found = Found(
         records: search.takeMatches().map { FilteredRecord($0, omitsValue: omitsValues) },
-        unsearched: rest,
+        narrowedOut: exchange(&search.narrowedOut, with: 0), unsearched: rest,
         lowest: search.isBackward && !rest.isEmpty ? rest.upperBound : offsets.lowerBound,
         start: search.usesIndex(in: applied) ? nil : applied.offsets.lowerBound,
         failure: step.failure,
@@ -85,9 +88,9 @@ final class FilteredRead {
     }
   }
 
-  func countDelivered(_ records: Int) {
-    remaining -= UInt64(records)
-    delivered += UInt64(records)
+  func countDelivered(_ found: Found) {
+    remaining -= UInt64(found.records.count)
+    passed += UInt64(found.records.count) + found.narrowedOut
   }
 
   private func findStop(

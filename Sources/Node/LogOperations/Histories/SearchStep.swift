@@ -1,5 +1,5 @@
 import CommitLog
-import Indexing
+package import Indexing
 import LogState
 import ReplicaAccess
 import LogAPI
@@ -60,7 +60,7 @@ extension LogServiceCore {
   }
 
   /// The log as of the last applied entry.
-  func applied(_ log: LogHandle) throws(OperationError) -> AppliedLog {
+  package func applied(_ log: LogHandle) throws(OperationError) -> AppliedLog {
     guard log.id != 0 else { return AppliedLog(defaultLog: log.offsets) }
     let state: CommittedLogs = runner.logs
     guard let named = state.named[id: log.id] else { throw .logDeleted(log.name) }
@@ -89,6 +89,15 @@ extension TermSet {
         "\(keys.count + tags.count) keys and tags are too many: the limit is \(Self.maxCount)")
     }
     self.init(keys.map { RecordTerm(.key, $0) } + tags.map { RecordTerm(.tag, $0) })
+  }
+
+  /// The same set, narrowed by the tags that a client has named.
+  package func narrowed(checking tags: [[UInt8]]) throws(OperationError) -> TermSet {
+    guard !tags.contains([]) else { throw .invalid("with_tags", "none of them may be empty") }
+    guard tags.count <= Self.maxRequired else {
+      throw .invalid("with_tags", "\(tags.count) are too many: the limit is \(Self.maxRequired)")
+    }
+    return narrowed(by: tags)
   }
 
   /// - Parameter key: empty for none.

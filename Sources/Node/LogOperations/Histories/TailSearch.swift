@@ -9,13 +9,15 @@ final class TailSearch {
   private var search: TermSearch
   private var missing: UInt64
 
+  /// - Parameter end: later records do not count.
   /// - Parameter each: gets the offsets, the highest first.
   init(
-    last count: UInt64, with terms: TermSet, in log: LogHandle, _ context: ReadContext,
+    last count: UInt64, with terms: TermSet, in log: LogHandle, before end: UInt64 = .max,
+    _ context: ReadContext,
     each: @escaping (UInt64) -> Void
   ) {
     (self.context, self.log, self.each, missing) = (context, log, each, count)
-    search = TermSearch(terms, in: log.offsets, isBackward: true)
+    search = TermSearch(terms, in: log.offsets.clamped(to: 0..<end), isBackward: true)
     search.maxBytes = 1 << 20
   }
 

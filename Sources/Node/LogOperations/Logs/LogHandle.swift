@@ -52,6 +52,7 @@ package struct LogHandle: Sendable {
   package var isQueue: Bool { named?.isQueue ?? false }
   package var isClosed: Bool { named?.isClosed ?? false }
   var compacts: Bool { named?.compacts ?? false }
+  var mayBeCompacted: Bool { named?.mayBeCompacted ?? false }
   package var isIndexed: Bool { named?.isIndexed ?? false }
   /// Number of partitions, of which this log is one; 0 for a plain log.
   package var partitions: UInt32 { named?.partitions ?? 0 }

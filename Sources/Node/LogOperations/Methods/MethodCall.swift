@@ -35,10 +35,13 @@ package protocol DetailedRequest: ProtobufMessage {
   var impliedMethod: LogMethod? { get }
   /// The serialized request for the server's log; nil if it is no administrative change.
   var audited: [UInt8]? { get }
+  /// What users call a field of it that is set, and that a leader of 2.0 would ignore.
+  var newField: String? { get }
 }
 
 extension DetailedRequest {
   package var actions: [String]? { nil }
   package var impliedMethod: LogMethod? { nil }
+  package var newField: String? { nil }
   package var audited: [UInt8]? { serialized() }
 }

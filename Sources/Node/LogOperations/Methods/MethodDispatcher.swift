@@ -1,4 +1,5 @@
 package import ClusterProtocol
+import CommitLog
 package import LogAPI
 import NIOCore
 package import Protobuf
@@ -53,6 +54,9 @@ package struct MethodDispatcher: Sendable {
     let rights: CallRights = caller.rights(method, on: object, only: details?.actions)
     try rights.check()
     if let implied = details?.impliedMethod { try caller.rights(implied, on: object).check() }
+    if let field = details?.newField {
+      try await core.requireLevel(FeatureLevel.version21, for: field)
+    }
     let here = { (caller: Requester) async throws(OperationError) -> Answer in
       let call = MethodCall(
         core: core, caller: caller, rights: rights, name: name, request: request)

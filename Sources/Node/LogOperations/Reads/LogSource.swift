@@ -48,8 +48,10 @@ package final class LogSource: ReadSource {
   /// Whether the last batch was complete.
   package private(set) var hasReportedEnd: Bool = false
   private var followsRetention = false
-  /// Whether the read goes forward from the log's first record.
-  private var isFromStart: Bool = false
+  /// How many records with the terms precede the start of a forward read; nil if that is not known.
+  private var earlierRecords: UInt64?
+  /// Set for a follower of keys or tags, once it has come near the log's end.
+  private var matches: TermSubscription?
   private var missedChanges: MissedChangeWatch?
   /// Where the reader resumes, until this server has reached that offset.
   private var resumed: HistoryOffset?
@@ -74,10 +76,14 @@ package final class LogSource: ReadSource {
   /// Offset of the next record to read.
   package var next: UInt64 { cursor.nextOffset }
   package var isAtEnd: Bool { next >= end }
+  /// Whether the read has to wait for more: it is at the stable end, or will be woken for its next match.
+  package var isCaughtUp: Bool { next >= log.stableEnd || isQuiet }
+  private var isQuiet: Bool { matches?.isQuiet(from: next) == true }
   package var isAtClosedEnd: Bool { isAtEnd && log.isClosed }
   /// Set if the read has records left, but may not get the next one yet.
   package var transactionWait: TransactionWait? {
-    next < min(end, stopOffset ?? end) && !mayRead ? log.transactionWait : nil
+    let isHeld: Bool = request.isBackward ? !mayRead : next >= log.stableEnd
+    return next < min(end, stopOffset ?? end) && isHeld ? log.transactionWait : nil
   }
   /// Where a client goes on: its next start, or the next stop of a backward read.
   package var resumeOffset: UInt64 { request.isBackward ? stopOffset ?? next : next }
@@ -88,19 +94,20 @@ package final class LogSource: ReadSource {
     guard request.wantsGuard else { return nil }
     var seen: Guard = Guard()
     (seen.keys, seen.tags) = (request.terms[.key], request.terms[.tag])
+    seen.withTags = request.terms.required
     (seen.offset, seen.logID, seen.history) = (
       firstStop ?? min(next, end), log.id, histories.current
     )
     seen.erasures = (erasures ?? log.erasures) + 1
-    if isFromStart, let filter {
-      seen.records = filter.delivered + 1
+    if let earlierRecords, let filter {
+      seen.records = earlierRecords &+ filter.passed &+ 1
       seen.countedEnd = seen.offset
     }
     return seen
   }
   /// Whether the record that comes next is stable.
   private var mayRead: Bool {
-    request.isBackward ? stopOffset ?? end <= log.stableEnd : next < log.stableEnd
+    request.isBackward ? stopOffset ?? end <= log.stableEnd : !isCaughtUp
   }
   package var isFiltered: Bool { filter != nil }
   private var end: UInt64 { log.offsets.upperBound }
@@ -130,6 +137,7 @@ package final class LogSource: ReadSource {
 
   /// Moves to an offset of the log. Only while the session is ready.
   package func seek(to offset: UInt64) {
+    if offset < next { close() }
     (cursor, followsRetention) = (LogCursor(nextOffset: offset), false)
   }
 
@@ -137,59 +145,11 @@ package final class LogSource: ReadSource {
 
   package var keptLogs: [UInt64] { request.extent == .nothing ? [] : [log.id] }
 
-  package var catchUp: CatchUp {
-    // A cursor must not be older than the last commit of its consumer.
-    if case .cursor = request.start { return .required }
-    // Only the leader can tell whether an id is new, or of another cluster.
-    if request.logID != 0, request.logID > core.runner.logs.named.lastID { return .required }
-    // A backward read that goes on must not skip the records that this server lacks.
-    if request.isBackward, case .offset(let stop) = request.stop, stop > knownOffsets.upperBound {
-      return .required
-    }
-    switch request.consistency {
-    case .linearizable: return .required
-    case .linearizableIfPossible: return .preferred
-    case .linearizableIfMissing: return startsBeforeEnd ? .needless : .required
-    case .local:
-      if core.mayBeNew(request.log) { return .required }
-      // A client that has written through this server expects to find its records here.
-      return core.runner.lacksAcknowledged && dependsOnEnd ? .preferred : .needless
-    }
-  }
-
-  /// The lowest offset that the start can mean; nil if it is relative to the log's end, or has to be looked up.
-  private var fixedStart: UInt64? {
-    switch request.start {
-    case .offset(let start), .issued(let start): start.offset
-    case .earliest, .oldestKept: 0
-    case .tail, .end, .time, .cursor: nil
-    }
-  }
-
-  /// The log's offsets on this server, up to its last remaining record before the stable end.
-  private var knownOffsets: Range<UInt64> {
-    guard let log = try? core.log(named: request.log) else { return 0..<0 }
-    return log.offsets.clamped(to: 0..<log.removed.endOfKept(before: log.stableEnd))
-  }
-
-  private var startsBeforeEnd: Bool { fixedStart ?? .max < knownOffsets.upperBound }
-
-  /// Whether the read would have another result if this server had more records now.
-  private var dependsOnEnd: Bool {
-    guard request.stop != .end, !request.isBackward, fixedStart != nil else { return true }
-    return request.extent != .stream && (knownOffsets.isEmpty || !startsBeforeEnd)
-  }
-
-  private var hasFirstRecord: Bool {
-    switch request.start {
-    case .offset(let start), .issued(let start): knownOffsets.contains(start.offset)
-    default: fixedStart != nil && !knownOffsets.isEmpty
-    }
-  }
+  package var catchUp: CatchUp { ReadFreshness(request: request, core: core).catchUp }
 
   package func begin(doubt: OperationError?) throws(OperationError) -> ReadStep {
     if let doubt, request.consistency == .linearizableIfPossible {
-      guard hasFirstRecord else { throw doubt }
+      guard ReadFreshness(request: request, core: core).hasFirstRecord else { throw doubt }
       self.doubt = doubt
     }
     guard request.enforcesExpiry, doubt == nil, context.loop.readReports.hasExpired(request.log)
@@ -278,11 +238,23 @@ package final class LogSource: ReadSource {
       try seekPastLoss(to: start.offset)
     case .time(let time): return findOffset(at: time)
     case .cursor(let name): return findCursor(name)
+    case .after(let seen): return try begin(after: seen)
     }
-    isFromStart = !request.isBackward && (start == .earliest || start == .oldestKept || next == 0)
+    let isFromStart: Bool =
+      !request.isBackward && (start == .earliest || start == .oldestKept || next == 0)
+    earlierRecords = isFromStart ? 0 : request.earlierRecords
     if isFromStart { missedChanges?.beginsAtStart() }
     followsRetention = start == .oldestKept || start == .earliest && filter != nil
     return .more
+  }
+
+  private func begin(after seen: Guard) throws(OperationError) -> ReadStep {
+    erasures = log.erasures
+    earlierRecords = seen.count
+    seek(to: seen.offset)
+    return try seen.check(in: log, history: histories.current, context) {
+      () throws(OperationError) -> ReadStep in .more
+    }
   }
 
   /// Lowers the stop before any record is read.
@@ -360,6 +332,7 @@ package final class LogSource: ReadSource {
     // A new history changes nothing for the offsets up to the log's end, unless it aborts open records.
     if (log.stableEnd, end) != before || next > end { histories = core.runner.histories }
     try checkHistory()
+    if let offset = matches?.skip(from: next), offset > next { seek(to: offset) }
     return false
   }
 
@@ -379,7 +352,10 @@ package final class LogSource: ReadSource {
       if request.isBackward { emptyUpTo = stableEnd }
       return isAtClosedEnd ? .finished : .atEnd
     }
-    if let filter { return try search(upTo: min(stableEnd, stopOffset ?? end), filter, deliver) }
+    if let filter {
+      let limit: UInt64 = min(stableEnd, stopOffset ?? end, matches?.unread?.upperBound ?? end)
+      return try search(upTo: limit, filter, deliver)
+    }
     let limits = RunBatcher.Limits(
       log: log.parts, offset: min(stableEnd, stopOffset ?? end), records: limits.records,
       bytes: limits.bytes)
@@ -448,15 +424,19 @@ package final class LogSource: ReadSource {
       }
       throw core.failure(of: failure)
     }
-    filter.countDelivered(found.records.count)
+    filter.countDelivered(found)
     if request.isBackward {
       stopOffset = found.unsearched.upperBound
       if filter.remaining == 0 || found.unsearched.isEmpty { seek(to: found.unsearched.upperBound) }
     } else {
       seek(to: found.unsearched.lowerBound)
       if filter.remaining == 0 { stopOffset = next }
+      if stopOffset != nil { close() }
     }
-    guard !found.records.isEmpty else { return .more }
+    guard !found.records.isEmpty else {
+      if found.unsearched.isEmpty { subscribe() }
+      return .more
+    }
     hasReportedEnd = isComplete
     deliver(
       Batch(
@@ -466,14 +446,32 @@ package final class LogSource: ReadSource {
     return .more
   }
 
+  /// Has a follower woken only for its own records. A read with a stop has to see the others, too.
+  private func subscribe() {
+    guard matches == nil, !request.terms.isEmpty, request.stop == .never, stopOffset == nil,
+      resumed == nil
+    else { return }
+    // A guard counts the records that lack a required tag.
+    let terms: TermSet = request.wantsGuard ? request.terms.wider : request.terms
+    matches = TermSubscription(terms, in: .log(log), end: log.stableEnd, on: context.loop)
+  }
+
   package func wait(_ waiter: any TailWaiter) {
     if !request.isBackward { followsRetention = false }
+    subscribe()
+    if isQuiet {
+      matches?.wait(waiter)
+      return
+    }
     context.loop.logWaiters.wait(
       waiter, for: log.id, past: max(next, emptyUpTo),
       orGrowth: log.partitions == 1 && endsAtGrowth)
   }
 
   package func stopWaiting(_ waiter: any TailWaiter) {
+    matches?.stopWaiting()
     context.loop.logWaiters.stopWaiting(waiter, for: log.id)
   }
+
+  package func close() { matches.take()?.cancel() }
 }

@@ -1,3 +1,4 @@
+import Protobuf
 import CommitLog
 package import LogAPI
 package import Replication
@@ -48,6 +49,14 @@ package struct OrderBatches: Sendable {
         }
         body(record)
       }
+    }
+  }
+
+  /// Passes each record of a batch to `body`, as an encoded log.v1.Record.
+  func forEachRecord(of batch: OrderBatch, _ body: (UnsafeRawBufferPointer) -> Void) {
+    bytes[batch.records].withUnsafeBytes { records in
+      var reader = WireReader(records)
+      while (try? reader.next()) != nil, let content = try? reader.content() { body(content) }
     }
   }
 

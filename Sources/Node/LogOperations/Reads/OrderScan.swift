@@ -1,3 +1,4 @@
+import Serving
 import CommitLog
 import ReplicaAccess
 import LogAPI
@@ -24,6 +25,7 @@ struct OrderScan: Sendable {
   let limits: BatchLimits
   let subject: String
   let address: String
+  let tracer: Tracer?
   /// The selection as a list.
   let list: TopicList?
   /// The logs that the consumer has asked for by their full names.
@@ -224,7 +226,7 @@ struct OrderScan: Sendable {
     _ run: RecordRun, of found: OrderReader<LinuxDisk>.Found, lost: UInt64, _ filter: RecordFilter?,
     to batches: inout OrderBatches
   ) -> Bool {
-    let tracer = DeliveryTracer(core.tracer, of: found.log.name, to: subject, at: address)
+    let tracer = DeliveryTracer(tracer, of: found.log.name, to: subject, at: address)
     let name: String = LogName.explicit(found.log.name, among: found.partitions)
     let batch = OrderBatch(
       logID: found.log.id, offsets: found.offsets, nextOffset: run.endOffset,

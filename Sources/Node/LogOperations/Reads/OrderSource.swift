@@ -28,6 +28,8 @@ package final class OrderSource: ReadSource {
   private var hasLossAtStart = false
   /// Nil if the read stops at the end.
   private var subscription: SourceWatch.Subscription?
+  /// Set for a follower of keys or tags in a topic.
+  private var matches: TermSubscription?
   /// Set if the last `read` has stopped before an open record.
   package private(set) var transactionWait: TransactionWait?
 
@@ -38,7 +40,7 @@ package final class OrderSource: ReadSource {
     core = context.loop.core
     scan = OrderScan(
       core: core, request: request, limits: limits, subject: context.subject,
-      address: context.address,
+      address: context.address, tracer: context.tracer,
       list: TopicList(names: request.selection.names, prefixes: request.selection.prefixes))
     guard !request.position.isEmpty else { return }
     scan.resumed = try OrderPosition(
@@ -50,6 +52,11 @@ package final class OrderSource: ReadSource {
   package var token: [UInt8] {
     uncheckedHistory == nil && !hasLossAtStart
       ? position.token(core.runner, topic: scan.selection.topic) : scan.request.position
+  }
+
+  /// The entry that is read in part; otherwise an empty range at the next one.
+  var entryInProgress: Range<UInt64> {
+    position.index..<position.index + (position.record > 0 || position.part > 0 ? 1 : 0)
   }
 
   /// The first partition of a whole topic, as this server has it now; nil for other selections.
@@ -110,6 +117,10 @@ package final class OrderSource: ReadSource {
     } else {
       subscription = .init(
         names: scan.selection.names, prefixes: scan.selection.prefixes, on: context.loop)
+      if let topic, !scan.request.terms.isEmpty {
+        matches = TermSubscription(
+          scan.request.terms, in: .topic(topic), end: logs.index + 1, on: context.loop)
+      }
     }
     if case .firstPartition(let start, let id) = scan.request.start {
       guard let log = topic, log.id == id else { throw .logDeleted(scan.selection.topic ?? "") }
@@ -212,7 +223,9 @@ package final class OrderSource: ReadSource {
 
   private func skipUntouched(upTo limit: UInt64, _ logs: CommittedLogs) {
     guard let subscription, !isAhead(of: logs),
-      case let next = min(limit, subscription.skip(from: position.index)), next > position.index
+      case let untouched = subscription.skip(from: position.index),
+      case let next = min(limit, matches?.skip(from: untouched) ?? untouched),
+      next > position.index
     else { return }
     if position.reportedAsOf >= position.index - 1 {
       position.reportedAsOf = max(position.reportedAsOf, next - 1)
@@ -253,6 +266,7 @@ package final class OrderSource: ReadSource {
       transactionWait = TransactionWait(in: open.log, of: logs.named)
       return .atEnd
     }
+    if !hasNewRules, isQuiet { return .atEnd }
     return context.step(on: core.scans) {
       [scan, position, last, rights = context.rights()] attempt -> Scanned in
       let (reader, current) = (attempt.readers.orderReader, former.updated(to: rights))
@@ -265,7 +279,15 @@ package final class OrderSource: ReadSource {
     }
   }
 
+  private var isQuiet: Bool {
+    uncheckedHistory == nil && matches?.isQuiet(from: position.index) == true
+  }
+
   package func wait(_ waiter: any TailWaiter) {
+    if isQuiet {
+      matches?.wait(waiter)
+      return
+    }
     if let open = transactionWait {
       return context.loop.logWaiters.wait(waiter, for: open.log.id, past: open.stableEnd)
     }
@@ -276,9 +298,12 @@ package final class OrderSource: ReadSource {
   }
 
   package func stopWaiting(_ waiter: any TailWaiter) {
+    matches?.stopWaiting()
     subscription?.stopWaiting()
     context.loop.logWaiters.stopWaiting(waiter, for: transactionWait?.log.id ?? LogWaiters.anyLog)
   }
+
+  package func close() { matches.take()?.cancel() }
 }
 
 /// A step, and the logs that were permitted in it.

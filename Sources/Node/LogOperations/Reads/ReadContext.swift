@@ -14,6 +14,10 @@ package struct ReadContext {
   package var mayReadCursors: (_ log: String) -> Bool = { _ in true }
   /// Runs work that many reads start at the same moment, when it is the client's turn.
   package var runFairly: (@escaping () -> Void) -> Void = { $0() }
+  /// False for a read of the server itself, which has no spans, and keeps no log from expiring.
+  var isForClient: Bool = true
+
+  var tracer: Tracer? { isForClient ? loop.core.tracer : nil }
 
   package init(_ loop: ServiceLoop, subject: String, address: String) {
     self.loop = loop
@@ -85,6 +89,6 @@ package struct ReadContext {
   }
 
   package func deliveryTracer(of log: @autoclosure () -> String) -> DeliveryTracer? {
-    DeliveryTracer(loop.core.tracer, of: log(), to: subject, at: address)
+    DeliveryTracer(tracer, of: log(), to: subject, at: address)
   }
 }

@@ -1,4 +1,4 @@
-import LogAPI
+package import LogAPI
 package import Terms
 
 /// What a client wants to read of one log.
@@ -21,6 +21,8 @@ package struct ReadRequest {
     case time(UInt64)
     /// The position of this cursor, or the oldest record if there is no such cursor.
     case cursor(String)
+    /// Where the read that has returned this guard has ended. The read fails if the guard is stale.
+    case after(Guard)
   }
 
   package enum Stop: Equatable {
@@ -78,6 +80,8 @@ package struct ReadRequest {
   package var limit: UInt64?
   /// Whether the client gets the guard of what it has read. It should also ask for `Consistency.linearizable`.
   package var wantsGuard: Bool = false
+  /// For a later page of a history: how many records the earlier ones have had, so that the guard counts them too.
+  package var earlierRecords: UInt64?
   package var omitsValues = false
   /// Whether a log that is past its expiry is deleted first, instead of read until retention deletes it.
   package var enforcesExpiry = false

@@ -107,6 +107,7 @@ package final class ReadSession<Source: ReadSource>: TailWaiter, OpenCall {
   package func close() {
     guard phase != .over else { return }
     if hasBegun { source.stopWaiting(self) }
+    source.close()
     if onEvent != nil { loop.barrier.endRead() }
     (phase, onEvent, uses) = (.over, nil, [:])
     job.take()?.cancel()
@@ -145,7 +146,7 @@ package final class ReadSession<Source: ReadSource>: TailWaiter, OpenCall {
   }
 
   private func keep() {
-    guard phase != .over else { return }
+    guard phase != .over, source.context.isForClient else { return }
     for id in source.keptLogs {
       loop.readReports.keep(
         loop.core.runner.log(id: id), with: &uses[id], by: source.context.subject)

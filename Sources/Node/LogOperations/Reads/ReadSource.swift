@@ -19,6 +19,12 @@ package protocol ReadSource: AnyObject {
   /// Has `waiter` called once, when there may be more to read.
   func wait(_ waiter: any TailWaiter)
   func stopWaiting(_ waiter: any TailWaiter)
+  /// Releases what must not outlast the session.
+  func close()
+}
+
+extension ReadSource {
+  package func close() {}
 }
 
 package enum CatchUp {

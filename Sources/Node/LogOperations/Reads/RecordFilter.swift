@@ -16,8 +16,7 @@ struct RecordFilter {
 
   /// Appends the records of `run` that match to `passed`.
   func apply(_ run: RecordRun, _ passed: inout [LogAPI.Record]) {
-    for stored in StoredRecords(run)
-    where terms.isEmpty || terms.firstMatch(in: stored.content) != nil {
+    for stored in StoredRecords(run) where terms.matches(stored.content) {
       guard var record = try? LogAPI.Record(reading: stored.content) else {
         preconditionFailure("a verified record at offset \(stored.offset) does not decode")
       }

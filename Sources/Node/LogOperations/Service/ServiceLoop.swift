@@ -12,6 +12,7 @@ package final class ServiceLoop: @unchecked Sendable {
 
   package let logWaiters: LogWaiters
   private(set) lazy var readReports = ReadReports(self, core)
+  var termWatches: [TermWatch.Key: TermWatch] = [:]
   package var sharedRecords = SharedRecords()
   let bucketLoads: BucketLoads = BucketLoads()
   package let appender: Appender

@@ -1,3 +1,4 @@
+package import Terms
 package import ClusterProtocol
 import CommitLog
 
@@ -12,6 +13,8 @@ package final class GroupSource: Sendable, Equatable {
   /// The id of the log, if the source is one log. Then positions are offsets; otherwise see `GroupPosition`.
   package let log: UInt64?
   package let slotCount: UInt32
+  /// The tags of which a record must have one; empty if the group gets all records.
+  package let filter: TermSet
   private let isByLog: Bool
   /// By the id of a log: its first record in the source. Only after a start at a time in several logs, for which one position
   /// is not enough: see `TimeStart`.
@@ -30,6 +33,7 @@ package final class GroupSource: Sendable, Equatable {
     prefixes = givenPrefixes + (log == nil ? names.sorted().map(LogTable.partitionPrefix) : [])
     slotCount = min(max(1, origin.slots), ConsumerGroup.maxSlots)
     isByLog = origin.byLog
+    filter = TermSet(origin.tags.map { RecordTerm(.tag, Array($0.utf8)) })
   }
 
   package static func == (left: GroupSource, right: GroupSource) -> Bool {

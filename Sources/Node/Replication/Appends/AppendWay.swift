@@ -9,6 +9,8 @@ enum AppendWay {
     case log
     /// In an indexed log: the limits on tags and ids, then ids and guards.
     case terms
+    /// In an indexed log: the ids of a worker's outputs, each alone. See `OutputVerdict`.
+    case outputIDs
     /// Keys or an expected offset are not sent to a topic of several partitions without naming one.
     case partition
     case expectedOffset
@@ -44,9 +46,10 @@ enum AppendWay {
     case (.kafka, .partition), (.kafka, .expectedOffset), (.kafka, .newLogs): true
     // Their batches are stored without being decoded here, and their protocol has no refusal for a tag or a content type.
     case (.kafka, .terms), (.kafka, .values): true
-    // No server has searched an index for a worker's outputs, and its commit already stores them only once. They often copy the
-    // headers of another record, and a refusal for those would stop the worker at that record.
+    // Outputs have no guards. They often copy the headers of another record, and a refusal for their tags would stop the worker.
     case (.groupWorker, .terms), (.queueWorker, .terms): true
+    case (.single, .outputIDs), (.atomic, .outputIDs), (.stream, .outputIDs), (.kafka, .outputIDs):
+      true
     default: false
     }
   }

@@ -29,6 +29,11 @@ extension EntryBuilder {
     {
       return failures
     }
+    if !way.skips(.outputIDs) {
+      for (request, target) in zip(requests, targets) where !request.hasDeadLetters {
+        if let refusal = refusal(ofOutputs: request, in: target) { return all(.guarded(refusal)) }
+      }
+    }
     if !way.skips(.partition) {
       for (request, target) in zip(requests, targets) where request.needsOnePartition {
         if let failure = refusal(ofPlainName: target.log) { return all(failure) }

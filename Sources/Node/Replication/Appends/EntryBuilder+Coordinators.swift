@@ -58,7 +58,8 @@ extension EntryBuilder {
     if let failures = prepare(&targets, for: requests, on: .groupWorker, by: subject) {
       return failures.first
     }
-    append(zip(targets, requests).flatMap { runs(of: $1, in: $0.log) }, with: changes)
+    let kept: [(log: UInt64, records: BatchRecords)] = runs(of: requests)
+    if kept.isEmpty { append(changes, as: .groups) } else { append(kept, with: changes) }
     return nil
   }
 
@@ -79,15 +80,23 @@ extension EntryBuilder {
   ) {
     var changes = LogChanges()
     changes.queues = [change]
-    var all: [(log: UInt64, records: BatchRecords)] = []
-    for output in outputs {
-      all += runs(of: output, in: target(output.log, for: "").log)
-    }
+    var all: [(log: UInt64, records: BatchRecords)] = runs(of: outputs)
     // The sort is stable. Neighbors in the same log share a part.
     all.sort { $0.log < $1.log }
     if let notes { all.append((LogTable.notesID(of: change.queue), notes)) }
     all.removeAll { $0.records.count == 0 }
     if all.isEmpty { append(changes, as: .groups) } else { append(all, with: changes) }
+  }
+
+  /// The records to store of outputs whose logs exist.
+  private mutating func runs(of outputs: [AppendBatch.AtomicRequest]) -> [(
+    log: UInt64, records: BatchRecords
+  )] {
+    var all: [(log: UInt64, records: BatchRecords)] = []
+    for output in outputs.withoutRepeats {
+      all += runs(of: output, in: target(output.log, for: "").log)
+    }
+    return all
   }
 }
 

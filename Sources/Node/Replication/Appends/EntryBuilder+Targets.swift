@@ -44,7 +44,11 @@ extension EntryBuilder {
   mutating func target(of request: AppendBatch.AtomicRequest, for subject: String) -> Target {
     var found: Target = target(request.log, for: subject)
     guard request.condition?.needsQueue == true, found.maxJobs == 0 else { return found }
-    if found.isIndexed, request.check != nil, !Self.hasDelays(request.records) { return found }
+    let checksIDs: Bool = request.check != nil || request.outputVerdict != nil
+    // A compacted log refuses ids later, with a better reason.
+    if found.isIndexed, checksIDs || found.compacts, !Self.hasDelays(request.records) {
+      return found
+    }
     let name: String = request.log ?? GroupSource.defaultLog
     found.refusal = .queue(name, found.isMissing ? .missing : .notAQueue)
     return found

@@ -14,6 +14,8 @@ package struct GroupOutputs: Sendable {
   /// Must not change once the commit is submitted.
   package let batch = AppendBatch()
 
+  /// By the place of the request.
+  package var verdicts: [Int: OutputVerdict] = [:]
   private let areDeadLetters: Bool
 
   package init(areDeadLetters: Bool = false) { self.areDeadLetters = areDeadLetters }
@@ -29,6 +31,7 @@ package struct GroupOutputs: Sendable {
   package var requests: [AppendBatch.AtomicRequest] {
     var all: [AppendBatch.AtomicRequest] = batch.atomicRequests
     for place in all.indices where areDeadLetters { all[place].hasDeadLetters = true }
+    for (place, verdict) in verdicts { all[place].outputVerdict = verdict }
     return all
   }
 }

@@ -50,6 +50,26 @@ extension EntryBuilder {
     }
   }
 
+  /// Asks for another search unless the verdict on the ids of these outputs holds. A compacted log's index has no ids.
+  func refusal(ofOutputs request: AppendBatch.AtomicRequest, in target: Target) -> GuardRefusal? {
+    let (name, checksIDs): (String, Bool) = (
+      request.log ?? "", target.isIndexed && !target.compacts
+    )
+    if target.compacts, request.condition?.needsQueue == true {
+      return GuardRefusal(.compacted, of: name, [0])
+    }
+    guard let verdict = request.outputVerdict else {
+      return checksIDs && request.records.hasIDs ? outdated(name) : nil
+    }
+    guard checksIDs, let log = logs[id: target.log], verdict.log == log.id,
+      verdict.history == history,
+      case let end = nextOffset(of: log.id), verdict.end <= end,
+      verdict.repeats.values.allSatisfy({ log.offsets.contains($0) && !log.removed.contains($0) }),
+      recentTerms.lacks(verdict.hashes, in: verdict.end..<end, of: log.id, in: term)
+    else { return outdated(name) }
+    return nil
+  }
+
   @inline(never)
   mutating func noteTerms(of records: BatchRecords, at offset: UInt64, of log: UInt64) {
     recentTerms.sweep(at: nextIndex, committed: committed)

@@ -36,6 +36,11 @@ package struct GuardRefusal: Hashable, Sendable {
 }
 
 extension LogFailure {
+  /// Whether a write was refused only because its verdict is outdated.
+  package var asksForSearch: Bool {
+    if case .guarded(let why) = self { why.kind == .searchAgain } else { false }
+  }
+
   /// The offsets of the records of a write that was dropped because its ids exist; nil for a real failure.
   package var offsetsOfDuplicate: [UInt64]? {
     guard case .guarded(let why) = self, why.kind == .duplicate else { return nil }

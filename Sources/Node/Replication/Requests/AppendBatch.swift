@@ -90,6 +90,8 @@ package final class AppendBatch: @unchecked Sendable {
     var needsOnePartition: Bool = false
     /// They keep the values of the failed records, whatever type their log has.
     var hasDeadLetters: Bool = false
+    /// For a worker's outputs that have ids.
+    var outputVerdict: OutputVerdict?
   }
 
   /// The result of appending one request.

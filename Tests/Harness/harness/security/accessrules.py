@@ -17,6 +17,7 @@ BUCKET = VERIFY_BUCKET, TAKE_OVER, SAVE, DISCARD = [
 WHO_AM_I, CHECK_ACCESS = "/log.v1.Access/WhoAmI", "/log.v1.Access/CheckAccess"
 COMMIT, DELETE_CURSOR = "/log.v1.Cursors/CommitCursor", "/log.v1.Cursors/DeleteCursor"
 GET_CURSOR, LIST_CURSORS = "/log.v1.Cursors/GetCursor", "/log.v1.Cursors/ListCursors"
+AWAIT_CURSOR = "/log.v1.Cursors/AwaitCursor"
 PRODUCE_ALL, CREATE = "/log.v1.Log/ProduceAll", "/log.v1.Logs/CreateLog"
 CLOSE, DELETE = "/log.v1.Logs/CloseLog", "/log.v1.Logs/DeleteLog"
 ERASE, ERASURES = "/log.v1.Logs/Erase", "/log.v1.Logs/ListErasures"
@@ -47,6 +48,7 @@ def request(path, name=""):
             COMMIT: log_pb2.CommitCursorRequest(log=name, name="x"),
             DELETE_CURSOR: log_pb2.DeleteCursorRequest(log=name or "default", name="x"),
             GET_CURSOR: log_pb2.GetCursorRequest(log=name, name="x"), LIST_CURSORS: log_pb2.ListCursorsRequest(log=name),
+            AWAIT_CURSOR: log_pb2.AwaitCursorRequest(log=name, name="x"),
             PRODUCE_ALL: log_pb2.ProduceAllRequest(requests=[log_pb2.ProduceRequest(log=name, record=record)]),
             CREATE: log_pb2.CreateLogRequest(name=name, config=log_pb2.LogConfig(retention_records=-2)),
             CLOSE: log_pb2.CloseLogRequest(name=name), DELETE: log_pb2.DeleteLogRequest(name=name),

@@ -11,7 +11,7 @@ METHODS = {
     "Logs/TruncateLog": ["truncate"], "Cluster/WatchServers": [], "Access/WhoAmI": [], "Access/CheckAccess": [],
     "Cursors/CommitCursor": ["cursor"], "Cursors/DeleteCursor": ["cursor"], "Cursors/GetCursor": ["cursor", "describe"],
     "Cursors/ListCursors": ["cursor", "describe"], "Log/ProduceAll": ["produce"], "Logs/CreateLog": ["create"],
-    "Logs/Erase": ["truncate"], "Logs/ListErasures": ["truncate", "cluster.read"],
+    "Cursors/AwaitCursor": ["cursor", "describe"], "Logs/Erase": ["truncate"], "Logs/ListErasures": ["truncate", "cluster.read"],
     "Logs/CloseLog": ["configure"], "Logs/DeleteLog": ["delete"], "Log/GetLatest": ["consume"],
     **{f"Cluster/{name}": ["cluster.admin"] for name in (
         "AddServer", "PromoteServer", "RemoveServer", "TransferLeadership", "FinishUpgrade", "VerifyBucket", "TakeOverBucket",

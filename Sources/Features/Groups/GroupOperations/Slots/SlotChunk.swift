@@ -1,9 +1,12 @@
+import LogOperations
+import Indexing
+import Terms
 import CommitLog
 import LogAPI
 import Replication
 import LogState
 
-/// All records of a group's source in a range of positions, with their slots. The members of the group share it.
+/// All records of a group's source in a range of positions that pass its filter, with their slots. The members of the group share it.
 struct SlotChunk: Sendable {
   struct Record {
     let position: UInt64
@@ -19,6 +22,7 @@ struct SlotChunk: Sendable {
     let name: String
     /// From its first record in the chunk to after its last.
     var offsets: Range<UInt64>
+    /// Of all records there, also those that the filter has left out.
     var count: Int = 0
   }
 
@@ -35,6 +39,8 @@ struct SlotChunk: Sendable {
   var positions: Range<UInt64>
   /// Whether the positions are those of one log. Then each has had a record.
   var hasOffsets: Bool = false
+  /// Whether the group's filter has left records out.
+  private(set) var hasOthers: Bool = false
   var losses: [Loss] = []
   /// About how many bytes were read for it, also of other logs.
   var cost = 0
@@ -63,10 +69,15 @@ struct SlotChunk: Sendable {
     }
     logs[Int(place)].offsets = logs[Int(place)].offsets.lowerBound..<run.endOffset
     logs[Int(place)].count += run.count
-    if records.isEmpty { records.reserveCapacity(run.count) }
-    let logSlot = source.slot(ofLog: log.name)
+    let (logSlot, filter): (UInt32, TermSet) = (source.slot(ofLog: log.name), source.filter)
+    let takesAll: Bool = filter.isEmpty
+    if records.isEmpty, takesAll { records.reserveCapacity(run.count) }
     var start: UInt32 = UInt32(bytes.count)
     for stored in StoredRecords(run) {
+      guard takesAll || filter.matches(stored.content) else {
+        hasOthers = true
+        continue
+      }
       let offset = stored.offset
       guard let record = RecordView(stored: stored.content) else {
         preconditionFailure("the verified record \(offset) of \(log.name) is malformed")
@@ -78,9 +89,22 @@ struct SlotChunk: Sendable {
           position: position + (offset - run.firstOffset), bytes: start..<end, slot: slot,
           log: place))
       start = end
+      if !takesAll { bytes.append(contentsOf: stored.field) }
     }
-    bytes.append(contentsOf: run.bytes)
+    if takesAll { bytes.append(contentsOf: run.bytes) }
     cost += run.bytes.count
+  }
+
+  /// Makes the chunk of a source of one log from the records that its index has found.
+  init(
+    _ positions: Range<UInt64>, with matches: [TermSearch.Match], of log: LogHandle,
+    _ source: GroupSource
+  ) {
+    self.init(positions)
+    hasOffsets = true
+    matches.withRun { add($0, at: $0.firstOffset, of: (log.id, log.name), source) }
+    guard let held = logs.first?.offsets else { return }
+    logs[0].count = Int(log.removed.keptCount(in: held))
   }
 
   /// The place in `records` of the first one at `position` or later.

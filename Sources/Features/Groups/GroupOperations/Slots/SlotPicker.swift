@@ -85,7 +85,7 @@ struct SlotPicker {
     reached = end
     left.cost -= chunk.cost
     share.cost -= chunk.cost
-    if stop > first || chunk.hasOffsets && end > start { hasPassed = true }
+    if stop > first || (chunk.hasOffsets || chunk.hasOthers) && end > start { hasPassed = true }
     if hasPassed || left.cost <= 0 { page.shouldCommit = true }
     guard stop == denied else { return nil }
     left.records = 0

@@ -1,3 +1,5 @@
+import Indexing
+import Terms
 import ClusterProtocol
 import CommitLog
 import LogOperations
@@ -48,7 +50,9 @@ struct SlotScan: Sendable {
 
   /// Scans a source of one log. Nil if that needs the disk and must not block, or retention has just moved the start.
   func scan(
-    _ log: LogHandle, from offset: UInt64, _ reader: RunBatcher, reach: Reach
+    _ log: LogHandle, from offset: UInt64,
+    _ readers: (batcher: RunBatcher, single: LogReader<LinuxDisk>),
+    reach: Reach
   ) throws(OperationError) -> SlotChunk? {
     var chunk = SlotChunk(offset..<max(offset, log.offsets.lowerBound))
     guard chunk.positions.isEmpty else {
@@ -61,7 +65,16 @@ struct SlotScan: Sendable {
     let limits = RunBatcher.Limits(
       log: log.parts, offset: log.stableEnd, records: .max, bytes: Self.chunkBytes)
     do throws(CommitLogError) {
-      _ = try reader.read(&cursor, limits, reach: reach) { run in
+      if let (matches, next) = try source.search(
+        log, in: offset..<max(offset, log.stableEnd),
+        BatchLimits(records: .max, bytes: Self.chunkBytes),
+        on: core, readers.single, reach: reach)
+      {
+        return share(SlotChunk(offset..<next, with: matches, of: log, source))
+      }
+      // The index is quicker, even if it needs another thread.
+      if reach == .memory, log.isIndexed, !source.filter.isEmpty { return nil }
+      _ = try readers.batcher.read(&cursor, limits, reach: reach) { run in
         chunk.add(run, at: run.firstOffset, of: (log.id, log.name), source)
       }
     } catch .offsetTruncated {

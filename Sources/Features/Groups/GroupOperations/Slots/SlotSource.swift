@@ -1,3 +1,4 @@
+import Terms
 import CommitLog
 package import LogOperations
 import TextFormats
@@ -21,6 +22,9 @@ package final class SlotSource: ReadSource {
   /// A member at the end of a busy source gets a page at most once in this time for each other member, and the limit of
   /// that pause. Otherwise each commit would cost a read and a commit of every member.
   private static let pauseMs = (perMember: 4, limit: 60)
+  /// A group with a filter may get no record for long. Its members get a page without one after this time, if they can commit past
+  /// those of others. So the group holds no records back from retention, and loses none that it does not want.
+  private static let progressDelay: TimeAmount = .milliseconds(250)
 
   package let context: ReadContext
   private let core: LogServiceCore
@@ -42,6 +46,9 @@ package final class SlotSource: ReadSource {
   private var target: UInt64?
   private var isClosed = false
   private var pauseEnd: NIODeadline?
+  /// For a group with a filter: from when on a page needs no record.
+  private var progressDue: NIODeadline?
+  private var progressTimer: Scheduled<Void>?
   private var scansOnLoop = 0
   private var emptyScans = 0
   package private(set) var keptLogs: [UInt64] = []
@@ -116,6 +123,7 @@ package final class SlotSource: ReadSource {
     if log == nil {
       subscription = .init(names: source.names, prefixes: source.prefixes, on: context.loop)
     }
+    if !source.filter.isEmpty { progressDue = .now() + Self.progressDelay }
     let others = isNamed.count / request.slots.count - 1
     let pause = min(others * Self.pauseMs.perMember, Self.pauseMs.limit, Int(request.waitMs))
     if pause > 0 { pauseEnd = .now() + .milliseconds(Int64(pause)) }
@@ -174,7 +182,8 @@ package final class SlotSource: ReadSource {
       var chunk = quiet(from: position).map(SlotChunk.init) ?? scan.shared(at: position)
       if chunk == nil, let log, scansOnLoop < Self.maxScansOnLoop {
         scansOnLoop += 1
-        chunk = try scan.scan(log, from: position, context.loop.reader, reach: .memory)
+        chunk = try scan.scan(
+          log, from: position, (context.loop.reader, context.loop.logReader), reach: .memory)
       }
       guard let chunk else {
         target = target ?? end
@@ -192,7 +201,9 @@ package final class SlotSource: ReadSource {
         // Another member may have been ahead in the queue.
         if let chunk = scan.shared(at: position) { return chunk }
         guard let log else { return try scan.scan(from: position, attempt.readers.orderReader) }
-        return try scan.scan(log, from: position, attempt.readers.batcher, reach: attempt.reach)
+        let readers: ThreadReaders = attempt.readers
+        return try scan.scan(
+          log, from: position, (readers.batcher, readers.logReader), reach: attempt.reach)
       }
     } then: { [self] result throws(OperationError) in
       if let chunk = try result.get() { try take(chunk, of: scan) } else { emptyScans += 1 }
@@ -222,7 +233,8 @@ package final class SlotSource: ReadSource {
           return nil
         }
       }
-      if picker.page.isEmpty { return .atEnd }
+      let showsProgress: Bool = picker.page.shouldCommit && progressDue ?? .distantFuture <= .now()
+      if picker.page.isEmpty, !showsProgress { return .atEnd }
     }
     if !picker.page.losses.isEmpty {
       core.groupFeature.missedRecords.note(
@@ -248,6 +260,12 @@ package final class SlotSource: ReadSource {
   }
 
   package func wait(_ waiter: any TailWaiter) {
+    if let progressDue, picker.page.shouldCommit, progressTimer == nil {
+      progressTimer = context.loop.eventLoop.assumeIsolated().scheduleTask(deadline: progressDue) {
+        self.stopWaiting(waiter)
+        waiter.recordsCommitted()
+      }
+    }
     awaited = log?.id ?? openLog?.id
     if let awaited {
       return context.loop.logWaiters.wait(
@@ -259,5 +277,6 @@ package final class SlotSource: ReadSource {
   package func stopWaiting(_ waiter: any TailWaiter) {
     if let awaited { context.loop.logWaiters.stopWaiting(waiter, for: awaited) }
     subscription?.stopWaiting()
+    progressTimer.take()?.cancel()
   }
 }

@@ -94,7 +94,7 @@ struct WorkCommit {
       stop("that was not handled")
     }
     if let failure = result.failure { return fail(failure) }
-    switch outputs.add(result.outputs) {
+    switch outputs.add(result.outputs, of: result.id) {
     case .added: break
     case .noRoom:
       notAccepted.append(

@@ -21,6 +21,7 @@ struct WorkMember: Sendable {
   mutating func join(_ request: WorkRequest) async throws(OperationError) -> GroupAssignment {
     var (join, config) = (JoinGroupRequest(), GroupConfig())
     config.logs = request.logs
+    config.tags = request.tags
     (join.group, join.config, join.memberName) = (group, config, request.worker)
     (join.maxUncommitted, join.takesRedrives) = (UInt32(request.records), true)
     (join.instance, join.reportsHeld) = (request.instanceNumber, true)

@@ -49,6 +49,8 @@ package struct WorkOutputs {
   private var load: Load = .init()
   /// Each is an encoded `ProduceRequest`.
   package private(set) var appends: [[UInt8]] = []
+  /// For each record of each append, the id of its result.
+  private var causes: [[String]] = []
   /// The name of the log, by the place in `appends`.
   private var names: [Int: String] = [:]
   /// The places in `appends` that have a record with a key under a plain name.
@@ -56,8 +58,23 @@ package struct WorkOutputs {
 
   package init(_ validator: RequestValidator) { self.validator = validator }
 
+  /// The ids of the results whose outputs have made a commit fail by their ids; empty for another error.
+  func causes(of error: OperationError) -> [String] {
+    guard error.reason == .conflict else { return [] }
+    let metadata: [String: String] = Dictionary(error.report.metadata) { $1 }
+    let places: String =
+      "\(metadata["append"] ?? "").\(metadata["record"] ?? ""),\(metadata["others"] ?? "")"
+    return places.split(separator: ",").compactMap { place in
+      let numbers: [Int] = place.split(separator: ".").compactMap { Int($0) }
+      guard numbers.count == 2, causes.indices.contains(numbers[0]),
+        causes[numbers[0]].indices.contains(numbers[1])
+      else { return nil }
+      return causes[numbers[0]][numbers[1]]
+    }
+  }
+
   /// Adds all outputs of one result, or none.
-  package mutating func add(_ outputs: [WorkResult.Output]) -> Verdict {
+  package mutating func add(_ outputs: [WorkResult.Output], of result: String = "") -> Verdict {
     guard !outputs.isEmpty else { return .added }
     var writer = WireWriter(capacity: 256)
     var ends: [Int] = []
@@ -77,7 +94,11 @@ package struct WorkOutputs {
     var start: Int = 0
     for (output, end) in zip(outputs, ends) {
       let place: Int = load.places[LogName.canonical(output.log)] ?? appends.count
-      if place == appends.count { appends.append([]) }
+      if place == appends.count {
+        appends.append([])
+        causes.append([])
+      }
+      causes[place].append(result)
       // "orders" and "orders@0" share a request, whose last name counts. It must be the one that a key was sent to.
       let hasKey: Bool = !output.record.key.isEmpty || output.record.hasEmptyKey
       if appends[place].isEmpty

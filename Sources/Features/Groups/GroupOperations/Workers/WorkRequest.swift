@@ -28,6 +28,8 @@ package struct WorkRequest: Sendable {
   package var instance: [UInt8] = []
   package var purpose: Purpose = .next
   package var logs: [String] = []
+  /// As in `GroupConfig`.
+  package var tags: [String] = []
   package var records: Int = 100
   package var waitMs: UInt32 = 20_000
   /// Whether the group passes records that were deleted unread. Otherwise the request fails at them.

@@ -159,9 +159,11 @@ package struct WorkTurn {
     let renewals = member.keepAlive(sessionMs: session, isFresh: false, on: loop.eventLoop)
     defer { renewals.cancel() }
     var owned: [GroupSlot]?
+    var results: [WorkResult] = request.results
     for _ in 0..<Self.maxCommits {
-      let commit = WorkCommit(request.results, receipt, owned: owned, loop.core.validator)
-      guard let answer = try await submit(commit, of: receipt) else {
+      let (commit, stored): (WorkCommit, GroupAssignment?) = try await submit(
+        &results, of: receipt, owned: owned)
+      guard let answer = stored else {
         owned = try await member.heartbeat().slots
         continue
       }
@@ -181,14 +183,25 @@ package struct WorkTurn {
     return (try await member.heartbeat(), .unknown)
   }
 
-  private func submit(_ commit: WorkCommit, of receipt: WorkReceipt) async throws(OperationError)
-    -> GroupAssignment?
+  /// A result fails if the id of one of its outputs conflicts, and the others are committed.
+  private func submit(_ results: inout [WorkResult], of receipt: WorkReceipt, owned: [GroupSlot]?)
+    async throws(OperationError) -> (WorkCommit, GroupAssignment?)
   {
-    guard !commit.progress.isEmpty else { return try await member.heartbeat() }
-    do throws(OperationError) {
-      return try await member.commit(commit.progress, appends: commit.outputs.appends)
-    } catch {
-      throw await member.namingRecord(in: error, among: request.results, of: receipt)
+    while true {
+      let commit = WorkCommit(results, receipt, owned: owned, loop.core.validator)
+      guard !commit.progress.isEmpty else { return (commit, try await member.heartbeat()) }
+      do throws(OperationError) {
+        return (commit, try await member.commit(commit.progress, appends: commit.outputs.appends))
+      } catch {
+        let ids: [String] = commit.outputs.causes(of: error)
+        guard case let failed = Set(ids), let first = ids.first else {
+          throw await member.namingRecord(in: error, among: results, of: receipt)
+        }
+        for place in results.indices where failed.contains(results[place].id) {
+          results[place].failure = .invalidOutput(
+            results[place].id == first ? error.message : "another record has the id of an output")
+        }
+      }
     }
   }
 

@@ -20,7 +20,8 @@ function showFacts(consumer) {
   const { kind, kafkaState, lag } = consumer;
   const older = unread(consumer) - lag;
   facts($("consumer-facts"), [
-    ["State", state(consumer)], ["Why", consumer.notes?.join("\n")], ["Reads", reads(consumer)], ["Unread", plural(unread(consumer), "record")],
+    ["State", state(consumer)], ["Why", consumer.notes?.join("\n")], ["Reads", reads(consumer)], ["Only with a tag of", consumer.tagFilter?.join(", ")],
+    ["Unread", plural(unread(consumer), "record")],
     ["Lag in metrics", consumer.partitionsWithoutOffset && older > 0
       && `${number(lag)}. The other ${number(older)} are in partitions without an offset, where a consumer with auto.offset.reset=latest skips them.`],
     ["Last commit", ago(consumer.updated) || "never"], ["Oldest waiting record", ago(consumer.oldestWaiting)],

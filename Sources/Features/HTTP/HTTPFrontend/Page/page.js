@@ -16,12 +16,12 @@ import { topicOf } from "./view.js";
 const OVERVIEW_ROWS = 10;
 
 function route() {
-  const { view, log, topic, group, cursor, queue } = Object.fromEntries(new URLSearchParams(location.search));
+  const { view, log, topic, group, cursor, queue, key, tag } = Object.fromEntries(new URLSearchParams(location.search));
   if (group) return openGroup(group, enter("group", "consumers", `Group ${group}`));
   if (cursor) return openCursor(cursor, topicOf(topic || "default"), enter("cursor", "consumers", `Cursor ${cursor}`));
   if (queue) return openQueue(queue, enter("queue", "queues", `Queue ${queue}`));
   if (topic) return openTopic(topicOf(topic), enter("topic", "topics", topic));
-  if (log) return openRecords(log, enter("records", "topics", log));
+  if (log) return openRecords(log, enter("records", "topics", log), key, tag);
   if (view === "topics") return watchLogs({ signal: enter(view, view, "Topics") });
   if (view === "consumers") return watchConsumers({ signal: enter(view, view, "Consumers") });
   if (view === "queues") return watchQueues({ signal: enter(view, view, "Queues") });

@@ -1,4 +1,4 @@
-// The records of a log or topic: following, reading pages, searching, and a key's history.
+// The records of a log or topic: following, reading pages, searching, and the history of a key or tag.
 import { toClipboard } from "./command.js";
 import { letterActions, letterState, watchLetters } from "./letters.js";
 import { bytesOf, errorText, isError, openRecord, preview } from "./record.js";
@@ -20,13 +20,13 @@ let connection = null;
 /** The offset or position at which "Next records" goes on; empty for the start that the form names, null at the end. */
 let next = null;
 let isFromTyped = false;
-/** Whether the records are the history of the form's key. */
+/** Whether the records are the history of the form's key and tag. */
 let isHistory = false;
 let isDrawDue = false;
 /** The log that the heading names. */
 let titled = null;
 
-const isSearch = () => $("key").value !== "" || $("text").value !== "";
+const isSearch = () => ["key", "tag", "text"].some((id) => $(id).value !== "");
 const say = (text, kind = "") => put($("following"), { text, kind, title: text });
 
 function decode(field, format) {
@@ -102,12 +102,13 @@ async function readPage(place, signal) {
   say(`${records.length ? source.extent(records) : "No records"}${next === null ? `, up to the end of the ${source.kind}` : heldBack(place)}. Not following.`);
 }
 
-/** Whether a record has exactly the key of the form, and its text in the value or a header, in whatever case. */
+/** Whether a record has exactly the key and the tag of the form, and its text in the value or a header, in whatever case. */
 function matcher() {
-  const key = btoa(String.fromCharCode(...new TextEncoder().encode($("key").value)));
+  const [key, tag] = ["key", "tag"].map((id) => btoa(String.fromCharCode(...new TextEncoder().encode($(id).value))));
+  const isTag = (header) => header.name.toLowerCase() === "distlog-tag" && header.value === tag;
   const [text, decoder] = [$("text").value.toLowerCase(), new TextDecoder()];
   const hasText = (field) => decoder.decode(bytesOf(field)).toLowerCase().includes(text);
-  return (record) => (!key || record.key?.value === key) && (!text || [record, ...(record.headers ?? [])].some(hasText));
+  return (record) => (!key || record.key?.value === key) && (!tag || record.headers?.some(isTag)) && (!text || [record, ...(record.headers ?? [])].some(hasText));
 }
 
 /** In a topic, the server picks the records of a key that a query can hold: short, and in ASCII. It does not say how many it has passed. */
@@ -132,16 +133,18 @@ async function search(place, signal) {
   say(found(place) + (next === null ? `, up to the end of the ${source.kind}.` : `${records.length < PAGE ? heldBack(place) : ""}. Next records searches on.`));
 }
 
-/** Reads a page of the key's records, newest first. */
+/** Reads a page of the records that have the key, the tag, or both, newest first. */
 async function readHistory(place, signal) {
   if (source.kind === "topic") throw refusal(`a history is read in one partition, such as ${titled}@0; Latest finds that of a key`);
   $("progress").removeAttribute("value");
+  const terms = [["key", place.key], [place.key ? "withTag" : "tag", place.tag]].filter(([, term]) => term);
+  const query = terms.map(([name, term]) => `${name}=${encodeURIComponent(term)}`).join("&");
   do {
     say(`Searching ${source.title}: ${found(place)}…`);
-    add(await readOn(place, `backward=true&limit=${PAGE - records.length}&key=${encodeURIComponent(place.key)}`, signal));
+    add(await readOn(place, `backward=true&limit=${PAGE - records.length}&${query}`, signal));
   } while (next !== null && records.length < PAGE && !place.transaction);
   const rest = next === null ? ", back to the start of the log" : place.transaction ? heldBack(place) : ". Next records shows older ones";
-  say(`${plural(records.length, "record")} of the key, newest first${rest}. ${source.isIndexed ? "Found by the index" : "The log has no index, so this is a scan"}.`);
+  say(`${plural(records.length, "record")} of the ${[place.key && "key", place.tag && "tag"].filter(Boolean).join(" and the ")}, newest first${rest}. ${source.isIndexed ? "Found by the index" : "The log has no index, so this is a scan"}.`);
 }
 
 /** Opens the latest record of the form's key. */
@@ -182,7 +185,7 @@ async function show(position = "") {
   reading.abort();
   const { signal } = (reading = new AbortController());
   const [log, from] = [$("log").value.trim(), $("from").value.trim()];
-  const place = { searched: 0, key: $("key").value, matches: matcher() };
+  const place = { searched: 0, key: $("key").value, tag: $("tag").value, matches: matcher() };
   const read = isHistory ? readHistory : isSearch() ? search : $("follow").checked ? follow : readPage;
   if (isSearch()) $("follow").checked = false;
   [$("stop").disabled, $("progress").value, next] = [!isSearch(), 0, position];
@@ -193,7 +196,8 @@ async function show(position = "") {
     $("stop").disabled = true;
     say(`Stopped: ${found(place)}. Next records searches on.`);
   };
-  history.replaceState(null, "", `?${new URLSearchParams({ log })}`);
+  const address = Object.entries({ log, ...(isHistory && { key: place.key, tag: place.tag }) }).filter(([, value]) => value);
+  history.replaceState(null, "", `?${new URLSearchParams(address)}`);
   if (log !== titled) showHeading(log);
   [source, records] = [null, []];
   draw();
@@ -220,9 +224,10 @@ async function show(position = "") {
   if (!signal.aborted && isHistory) $("progress").value = 0;
 }
 
-/** Follows a log until the viewer leaves. */
-export function openRecords(name, signal) {
-  [$("log").value, $("from").value, $("key").value, $("text").value, $("follow").checked, isHistory] = [name, "", "", "", true, false];
+/** Follows a log until the viewer leaves, or shows the history that the address names. */
+export function openRecords(name, signal, key = "", tag = "") {
+  [$("log").value, $("from").value, $("key").value, $("tag").value, $("text").value] = [name, "", key, tag, ""];
+  [$("follow").checked, isHistory] = [true, key !== "" || tag !== ""];
   signal.addEventListener("abort", () => {
     reading.abort();
     [records, titled] = [[], null];
@@ -239,7 +244,7 @@ $("search").onsubmit = (event) => {
   show();
 };
 $("follow").onchange = () => {
-  if ($("follow").checked) $("key").value = $("text").value = "";
+  if ($("follow").checked) $("key").value = $("tag").value = $("text").value = "";
   $("from").value = $("follow").checked || source?.kind === "topic" ? "" : (records[0]?.offset ?? "");
   isFromTyped = isHistory = false;
   show();
@@ -253,14 +258,14 @@ $("more").onclick = () => {
 };
 // Another search starts over, unless the viewer has typed where.
 $("from").oninput = () => ([isFromTyped, next, isHistory] = [true, "", false]);
-$("log").oninput = $("key").oninput = $("text").oninput = () => {
+$("log").oninput = $("key").oninput = $("tag").oninput = $("text").oninput = () => {
   [next, isHistory] = ["", false];
   if (!isFromTyped) $("from").value = "";
 };
 $("format").onchange = draw;
 $("latest").onclick = lookUp;
 $("history").onclick = () => {
-  if (!$("key").value) return say("Enter a key to show its history.", "bad");
+  if (!$("key").value && !$("tag").value) return say("Enter a key or a tag to show its history.", "bad");
   [$("from").value, $("text").value, isFromTyped, isHistory] = ["", "", false, true];
   show();
 };

@@ -3,7 +3,7 @@ import LogAPI
 import LogOperations
 import Protobuf
 
-/// Guards as HTTP clients see them. A history returns one in a header, and a write passes it on in the same header.
+/// Guards as HTTP clients see them. A history returns one in a header, and a write or a later read passes it on in the same header.
 enum GuardText {
   static let header: String = "distlog-guard"
 
@@ -31,9 +31,14 @@ enum GuardText {
     return guards
   }
 
-  /// `text` puts the count of erasures last, so a text that was cut short lacks it.
+  /// The guard after which a read goes on, if it has one.
+  static func start(of request: HTTPRequest) throws(OperationError) -> Guard? {
+    try request.header("Distlog-Guard").map(parse)
+  }
+
+  /// `text` puts the count of erasures last, so a text that was cut short lacks it. The libraries' form is taken, too.
   private static func parse(_ text: String) throws(OperationError) -> Guard {
-    guard let bytes = try? PositionText.bytes(of: text), let seen = try? Guard(serialized: bytes),
+    guard let seen = Guard(text: text) ?? (try? Guard(serialized: PositionText.bytes(of: text))),
       seen.history != nil, seen.erasures != 0, !seen.keys.isEmpty || !seen.tags.isEmpty
     else {
       throw .badRequest(

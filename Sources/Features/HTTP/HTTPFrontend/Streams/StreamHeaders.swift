@@ -149,6 +149,31 @@ extension HTTPRequest {
 }
 
 enum StreamOffset {
+  /// What the offset after a page of a history says about the pages so far, each number after a dot. The next page's guard takes
+  /// both over. So an erasure between the pages makes the last guard stale, unless it has taken only other people's records.
+  struct Pages {
+    /// As in the first page's guard.
+    let erasures: UInt64
+    /// How many records they have had; nil if they have not begun at the log's start.
+    let records: UInt64?
+
+    init(erasures: UInt64, records: UInt64?) {
+      self.erasures = erasures
+      self.records = records
+    }
+
+    init?(after offset: String) {
+      let parts: [Substring] = offset.split(separator: ".", omittingEmptySubsequences: false)
+      let numbers: [UInt64] = parts.dropFirst().compactMap { parse(String($0)) }
+      guard (2...3).contains(parts.count), parts[0].utf8.count >= 20,
+        numbers.count == parts.count - 1, numbers[0] > 0
+      else { return nil }
+      self.init(erasures: numbers[0], records: numbers.dropFirst().first)
+    }
+
+    var suffix: String { ".\(erasures)" + (records.map { ".\($0)" } ?? "") }
+  }
+
   /// 20 digits, so that offsets sort as text (8).
   static func text(_ place: HistoryOffset) -> String {
     let digits = String(place.offset)
@@ -162,7 +187,7 @@ enum StreamOffset {
 
   /// Reads what `text` has written. Fewer digits are a record's offset, in whatever history.
   static func place(_ whole: String) -> HistoryOffset? {
-    let text: Substring = erasures(in: whole) == nil ? whole[...] : whole.prefix { $0 != "." }
+    let text: Substring = Pages(after: whole) == nil ? whole[...] : whole.prefix { $0 != "." }
     let parts = text.split(separator: "~", omittingEmptySubsequences: false).map {
       parse(String($0))
     }
@@ -171,24 +196,14 @@ enum StreamOffset {
     return HistoryOffset(offset, history: text.utf8.count == 20 ? 0 : nil)
   }
 
-  /// The offset after a page of a history ends with a dot and its guard's count of erasures. The next page keeps that count,
-  /// so an erasure between the pages makes the last guard stale.
-  static func erasures(in text: String) -> UInt64? {
-    let parts: [Substring] = text.split(separator: ".", omittingEmptySubsequences: false)
-    guard parts.count == 2, parts[0].utf8.count >= 20, let count = parse(String(parts[1])),
-      count > 0
-    else { return nil }
-    return count
-  }
-
   /// The id of the event with the record before `next`.
   static func eventID(before next: HistoryOffset) -> String {
     (next.offset == 0 ? "-1" : "\(next.offset - 1)") + next.suffix
   }
 
   /// The headers that tell where a stream ends, or where to go on.
-  static func headers(_ next: HistoryOffset, erasures: UInt64? = nil, isClosed: Bool) -> Headers {
-    [("stream-next-offset", text(next) + (erasures.map { ".\($0)" } ?? ""))]
+  static func headers(_ next: HistoryOffset, after pages: Pages? = nil, isClosed: Bool) -> Headers {
+    [("stream-next-offset", text(next) + (pages?.suffix ?? ""))]
       + (isClosed ? [("stream-closed", "true")] : [])
   }
 }

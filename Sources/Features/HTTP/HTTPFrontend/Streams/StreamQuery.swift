@@ -59,8 +59,8 @@ struct StreamQuery {
   let mode: Mode
   let view: View?
   let start: ReadRequest.Start
-  /// That of the guard of the history's earlier pages; nil for a first page.
-  let erasures: UInt64?
+  /// Nil for the first page of a history.
+  let earlierPages: StreamOffset.Pages?
   /// Whether an EventSource connects again.
   let isResumed: Bool
   /// The encoding of values in a view; nil: the best for each.
@@ -80,7 +80,9 @@ struct StreamQuery {
     (mode, view, encoding) = (options.mode, options.view, options.encoding)
     (limit, timeout) = (options.limit, options.timeout)
     cursor = try request.number("cursor", 0...1 << 62)
-    (terms, isBackward) = (try request.terms(), try request.isBackward())
+    let after: Guard? = try GuardText.start(of: request)
+    terms = try request.terms(after: after)
+    isBackward = try request.isBackward()
     guard request.parameter("onLost") == nil else {
       throw .badRequest("onLost needs partitions=all")
     }
@@ -89,7 +91,7 @@ struct StreamQuery {
       text == "-1"
         ? .oldestKept : text == "now" ? .end : StreamOffset.place(text).map { .issued($0) }
     }
-    erasures = request.parameter("offset").flatMap(StreamOffset.erasures)
+    earlierPages = request.parameter("offset").flatMap(StreamOffset.Pages.init)
     let time = try request.choice(
       "time", "a time like 2030-01-31T12:00:00Z", CalendarTime.parseAnyZone)
     guard offset == nil || time == nil else { throw .badRequest("use offset or time, not both") }
@@ -102,7 +104,12 @@ struct StreamQuery {
     guard tail == nil || time == nil && (offset == nil || continues) else {
       throw .badRequest("use only one of offset, time and tail")
     }
-    let start = resumed ?? offset ?? time.map { .time($0) } ?? tail
+    guard after == nil || time == nil && tail == nil && !isBackward && (offset == nil || continues)
+    else {
+      throw .badRequest(
+        "a read goes on after Distlog-Guard: remove offset, time, tail and backward")
+    }
+    let start = resumed ?? offset ?? time.map { .time($0) } ?? tail ?? after.map { .after($0) }
     guard !isBackward || mode == .catchUp && time == nil && tail == nil && offset != .oldestKept
     else {
       throw .badRequest(
@@ -118,8 +125,10 @@ struct StreamQuery {
   func request(for log: String) -> ReadRequest {
     var request: ReadRequest = ReadRequest(log, from: start)
     (request.terms, request.isBackward) = (terms, isBackward)
+    request.earlierRecords = isBackward ? nil : earlierPages?.records
     request.wantsGuard = !terms.isEmpty && mode != .sse
     request.consistency = mode == .catchUp && !isBackward ? .linearizableIfPossible : .linearizable
+    if case .after = start { request.consistency = .linearizable }
     // Otherwise a search would never catch up with a busy log.
     if mode == .catchUp, !terms.isEmpty { request.stop = .end }
     return request
@@ -164,8 +173,8 @@ extension HTTPRequest {
     try choice("key", "at least one character", Self.term)
   }
 
-  /// The values of `key` and `tag`, which may be repeated.
-  func terms() throws(OperationError) -> TermSet {
+  /// The values of `key`, `tag` and `withTag`, which may be repeated. A guard gives them, too.
+  func terms(after: Guard? = nil) throws(OperationError) -> TermSet {
     func all(_ name: String) throws(OperationError) -> [[UInt8]] {
       try query.filter { $0.name == name }.map { given throws(OperationError) in
         guard let bytes = Self.term(given.value) else {
@@ -174,7 +183,9 @@ extension HTTPRequest {
         return bytes
       }
     }
-    return try TermSet(keys: all("key"), tags: all("tag"))
+    let named: TermSet = try TermSet(keys: all("key"), tags: all("tag"))
+    guard let after else { return try named.narrowed(checking: all("withTag")) }
+    return try after.terms(matching: named, with: all("withTag"))
   }
 
   /// `+` is a space, as HTTP libraries send it.

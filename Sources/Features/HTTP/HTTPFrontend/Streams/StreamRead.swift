@@ -1,3 +1,5 @@
+import ClusterProtocol
+import CommitLog
 import Glibc
 import HTTP1
 import JSON
@@ -5,6 +7,7 @@ import LogAPI
 import LogOperations
 import NIOCore
 import Protobuf
+import ReplicaAccess
 
 /// One GET of a stream: a single response, a long poll, or server-sent events (SSE).
 ///
@@ -98,7 +101,7 @@ final class StreamRead: HTTPFollower {
     }
   }
 
-  private var isAtEnd: Bool { source.isAtEnd }
+  private var isAtEnd: Bool { source.isAtEnd || source.isCaughtUp && source.log.isStable }
 
   /// Passes the next records to `each`; none at the log's end.
   /// - Returns: false if they have to come from the disk. The event `ready` then follows.
@@ -148,7 +151,7 @@ final class StreamRead: HTTPFollower {
 
   /// Whether a search has more to find for this response. A long poll responds with its first matches.
   private var searchesOn: Bool {
-    guard source.isFiltered, source.next < source.log.stableEnd, !source.isComplete,
+    guard source.isFiltered, !source.isCaughtUp, !source.isComplete,
       source.transactionWait == nil
     else { return false }
     return count == 0
@@ -185,10 +188,10 @@ final class StreamRead: HTTPFollower {
   private func headers(_ count: Int) -> (all: Headers, tag: String?) {
     let isUpToDate = (isAtEnd || source.isComplete) && source.doubt == nil
     var seen: Guard? = source.guard
-    if let own = seen?.erasures { seen?.erasures = min(own, query.erasures ?? own) }
+    if let own = seen?.erasures { seen?.erasures = min(own, query.earlierPages?.erasures ?? own) }
     var headers = StreamOffset.headers(
       source.withHistory(source.resumeOffset),
-      erasures: source.log.isIndexed ? seen?.erasures : nil,
+      after: source.log.isIndexed || !isUpToDate ? seen.map(pages) : nil,
       isClosed: isUpToDate && source.isAtClosedEnd)
     if let seen { headers.append((GuardText.header, GuardText.text(of: seen))) }
     if isUpToDate { headers.append(("stream-up-to-date", "true")) }
@@ -196,6 +199,7 @@ final class StreamRead: HTTPFollower {
     if query.mode == .longPoll {
       headers.append(("stream-cursor", "\(max(cursor, Self.interval))"))
     }
+    if case .after = query.start { return (headers, nil) }
     guard query.start != .end, !query.isBackward else { return (headers, nil) }
     let state = (source.log.isClosed ? ":c" : "") + (isUpToDate ? ":u" : "")
     let view = query.view.map { ":\($0.rawValue)" } ?? ""
@@ -215,6 +219,13 @@ final class StreamRead: HTTPFollower {
       ),
     ]
     return (headers, tag)
+  }
+
+  /// A server of 2.0 takes no offset with a count of records.
+  private func pages(before seen: Guard) -> StreamOffset.Pages {
+    let isCounted: Bool =
+      seen.records > 0 && loop.core.runner.logs.featureLevel >= FeatureLevel.version21
+    return StreamOffset.Pages(erasures: seen.erasures, records: isCounted ? seen.records - 1 : nil)
   }
 
   // MARK: Events
@@ -241,7 +252,7 @@ final class StreamRead: HTTPFollower {
     }
     if event.readableBytes > 0 { send(event) }
     if isFinal { return end() }
-    if source.next >= source.log.stableEnd {
+    if source.isCaughtUp {
       session.wait()
     } else if exchange.isWritable {
       stepSoon()
@@ -371,10 +382,22 @@ final class StreamRead: HTTPFollower {
       if session.isWaiting, now - began >= .seconds(query.timeout) { timeOut() }
       return
     }
-    if query.view == nil, now - began >= Self.longestSSE { return end() }
-    if session.isWaiting || session.awaitsBucket, now - lastEvent >= Self.longestSilence {
-      send(":\n\n")
+    let isOver: Bool = query.view == nil && now - began >= Self.longestSSE
+    if session.isWaiting || session.awaitsBucket, isOver || now - lastEvent >= Self.longestSilence {
+      keepAlive()
     }
+    if isOver, exchange.isOpen { end() }
+  }
+
+  /// A follower that has slept through the records of others learns its position. Otherwise it could lose that to retention.
+  private func keepAlive() {
+    let before: UInt64 = source.next
+    if source.isFiltered, session.isWaiting {
+      do throws(OperationError) { try session.refresh() } catch { return fail(error) }
+    }
+    guard source.next > before else { return send(":\n\n") }
+    guard query.view != nil else { return send(control(isFinal: false)) }
+    send("id: \(StreamOffset.eventID(before: source.withHistory(source.next)))\n\n")
   }
 
   private func fail(_ status: OperationError) {

@@ -45,6 +45,9 @@ struct TopicQuery {
     guard try !http.isBackward() else {
       throw .badRequest("backward=true reads one log or partition: remove partitions=all")
     }
+    guard try GuardText.start(of: http) == nil else {
+      throw .badRequest("Distlog-Guard is of one log or partition: remove partitions=all")
+    }
     request.skipsLoss =
       try http.choice("onLost", "fail or skip") { ["fail": false, "skip": true][$0] } ?? false
     request.stopsAtEnd = options.mode == .catchUp

@@ -1,3 +1,6 @@
+import ClusterProtocol
+import Jobs
+import Terms
 import GRPCWire
 import GroupOperations
 import JSON
@@ -39,7 +42,7 @@ struct WorkBody: Sendable {
     let body = JSONPart(bytes: bytes, name: "the body")
     var members: JSONMembers = try body.members(
       "worker", "instance", "logs", "max", "wait", "lease", "encoding", "receipt", "results",
-      "extend", "leave", "onLost")
+      "extend", "leave", "onLost", "tagFilter")
     members.removeNulls()
     guard let worker = members["worker"] else {
       throw body.wrong("has no \"worker\": give each worker a name of its own")
@@ -49,10 +52,16 @@ struct WorkBody: Sendable {
       if let logs = members["logs"] {
         throw logs.wrong("is only for groups: a queue is its own log")
       }
+      if let tags = members["tagFilter"] {
+        throw tags.wrong("is only for groups: a queue's worker takes each job")
+      }
       request.records = 1
     }
     for log in try members["logs"]?.elements(atMost: Self.maxLogs) ?? [] {
       request.logs.append(try log.string())
+    }
+    for tag in try members["tagFilter"]?.elements(atMost: TermSet.maxCount) ?? [] {
+      request.tags.append(try tag.string())
     }
     if let choice = members["onLost"] {
       guard source == .group else {
@@ -115,7 +124,13 @@ struct WorkBody: Sendable {
           try fail(&request.results[result], by: error)
         }
       }
-      if needsQueue { output.log += LogName.queueSuffix }
+      // Under two names, the outputs for an indexed log would lose their order.
+      let isEvent: Bool =
+        (try? core.log(named: output.log)).map { $0.isIndexed && !$0.settings.compacts } == true
+        && !output.record.headers.contains {
+          [JobHeaders.delayName, JobHeaders.atName].contains($0.name)
+        }
+      if needsQueue, !isEvent { output.log += LogName.queueSuffix }
       request.results[result].outputs[place] = output
     }
     return request
