@@ -16,7 +16,9 @@ enum JobJSON {
     switch try member("id") {
     case nil, .null: break
     case .string(let id) where !id.isEmpty: fields.id = id
-    default: throw RecordJSON.Unreadable(reason: "\"id\" must be a text that is not empty")
+    case .number(let id) where UInt64(id) != nil: fields.id = id
+    default:
+      throw RecordJSON.Unreadable(reason: "\"id\" must be a text that is not empty, or a count")
     }
     let delay: Duration? = try parse(member("delay")) { text, isNumber throws(Refusal) in
       try JobTimeParser.json.delay(text, isSeconds: isNumber)

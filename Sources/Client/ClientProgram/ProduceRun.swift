@@ -281,7 +281,7 @@ package final class ProduceRun {
         error.isUsage ? .usage : .localIO, code: .badInput,
         "line \(line) of \(name): \(error.reason)",
         hint: error.hint
-          ?? #"each line is an object like {"key":"aw==","value":"dg=="} in base64, like {"key":"ada","value":"paid"} with --encoding text, or like {"encoding":"json","value":{"id":7}}"#
+          ?? #"each line is an object like {"key":"ada","id":"e1","value":{"paid":7}}, or like {"key":"aw==","value":"dg=="} in base64"#
       )
     }
   }

@@ -38,12 +38,15 @@ package enum RecordJSON {
   ) throws(Unreadable) -> Record {
     var record: Record
     let member: (String) throws(Unreadable) -> JSONValue?
+    let allowsText: Bool = encoding.allowsText
     do throws(Unreadable) {
       let (plain, json) = try readPlain(bytes, encoding)
       record = plain
       member = { name throws(Unreadable) in json[name] }
     } catch {
-      guard let view = RecordsViewJSON(bytes) else { throw error }
+      guard let view = RecordsViewJSON(bytes, impliesEncoding: allowsText), view.isOfHTTP
+      else { throw error }
+      if view.text("encoding") == nil { encoding.noteLineOfHTTP() }
       record = try view.record(allowing: ["tags"])
       member = view.value
     }
@@ -118,6 +121,7 @@ package enum RecordJSON {
     }
     try check(members.lazy.map(\.name), recordNames, in: "a record")
     try checkType(json["type"])
+    try encoding.inspect(json)
     let isPrinted: Bool = json["term"] != nil
     func content(_ value: JSONValue?, _ field: String) throws(Unreadable) -> [UInt8] {
       try encoding.bytes(of: value, in: field, isPrinted: isPrinted)

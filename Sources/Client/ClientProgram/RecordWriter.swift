@@ -1,10 +1,14 @@
 package import DistlogClient
 package import JSON
 
+package import struct LogAPI.RecordText
+
 /// Writes consumed records to the output, with a `--frame` or a `--format`.
 package enum RecordWriter: Sendable {
   case framing(Framing)
   case format(RecordFormat)
+  /// Lines of JSON in the form of the HTTP port.
+  case records(RecordText)
   /// The same for a terminal: whatever a record contains, the terminal only displays it.
   indirect case escaping(RecordWriter)
 
@@ -36,6 +40,10 @@ package enum RecordWriter: Sendable {
     case .framing(.json):
       RecordJSON.write(
         record, headers: try record.decodedHeaders(), log: isOneOfSeveral ? log : nil, to: &output)
+      output.append(0x0A)
+    case .records(let text):
+      let members: String = isOneOfSeveral ? "\"log\":\(JSONText.quoted(log))," : ""
+      text.write(try record.decoded(), at: record.offset, members: members, to: &output)
       output.append(0x0A)
     case .framing(.whole): output.append(record.value)
     }

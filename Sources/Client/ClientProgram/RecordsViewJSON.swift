@@ -33,6 +33,14 @@ struct RecordsViewJSON {
 
   var names: [String] { members.map(\.name) }
 
+  /// Whether the object has something that only the HTTP port's form of a record can have.
+  var isOfHTTP: Bool {
+    let (quote, brace): (UInt8, UInt8) = (UInt8(ascii: "\""), UInt8(ascii: "{"))
+    return text("encoding") != nil || text("time") != nil || text("headers")?.first == brace
+      || text("key").map { $0.first != quote } == true
+      || text("value").map { $0.first != quote && !$0.elementsEqual("null".utf8) } == true
+  }
+
   func record(allowing others: [String] = []) throws(RecordJSON.Unreadable) -> Record {
     try check(
       [

@@ -3,6 +3,8 @@ import ClientProgram
 import DistlogClient
 import LogAPI
 
+import struct DistlogClient.Guard
+
 struct ConsumeCommand: Verb {
   static let configuration = CommandConfiguration(
     commandName: "consume",
@@ -22,7 +24,7 @@ struct ConsumeCommand: Verb {
       program that has read it may still fail, or if several workers share the log, use --group with --exec. To copy binary records unchanged, use --frame length with both `consume` and \
       `produce`.
 
-      With --key-filter or --tag-filter, the summary on standard error ends with the guard for `produce --unchanged-since`; \
+      With --key-filter or --tag-filter, the summary on standard error ends with the guard for `produce --unchanged-since` and --after; \
       -o json calls it `unchangedSince`. An indexed log finds such records without a scan.
       """)
 
@@ -40,6 +42,12 @@ struct ConsumeCommand: Verb {
     help: ArgumentHelp("Stop position: \(StopPosition.forms).", valueName: "position"),
     transform: StopPosition.read)
   var to: StopPosition?
+
+  @Option(
+    help: ArgumentHelp(
+      "Go on after the history that has printed this guard. Fails if that has changed, as by an erasure or a restore.",
+      valueName: "guard"), transform: Guard.read)
+  var after: Guard?
 
   @Flag(name: .shortAndLong, help: "Print new records as they are written.")
   var follow = false
@@ -71,9 +79,14 @@ struct ConsumeCommand: Verb {
     guard !backward || !follow && from != .next && cursor == nil && membership.group == nil else {
       throw ValidationError("--backward excludes --follow, --from latest, --cursor and --group.")
     }
+    guard after == nil || from == nil && !backward && cursor == nil && membership.group == nil
+    else {
+      throw ValidationError("--after excludes --from, --backward, --cursor and --group.")
+    }
     guard membership.group != nil else { return }
-    guard cursor == nil, to == nil || to == .end, !reading.hasFilter else {
-      throw ValidationError("--group excludes --cursor, --to, --key-filter and --tag-filter.")
+    guard cursor == nil, to == nil || to == .end, reading.keyFilter.isEmpty, reading.withTag.isEmpty
+    else {
+      throw ValidationError("--group excludes --cursor, --to, --key-filter and --with-tag.")
     }
     try membership.validate(with: reading)
   }
@@ -86,7 +99,8 @@ struct ConsumeCommand: Verb {
     }
     try await reading.run(
       from: from ?? .earliest, to: follows ? nil : to ?? .end, context,
-      cursor: cursor.map { ($0, commitEvery?.interval ?? .time(.seconds(1))) }, isBackward: backward
+      cursor: cursor.map { ($0, commitEvery?.interval ?? .time(.seconds(1))) },
+      isBackward: backward, after: after
     )
   }
 }

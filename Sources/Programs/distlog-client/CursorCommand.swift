@@ -14,7 +14,7 @@ struct CursorCommand: ParsableCommand {
       """,
     subcommands: [
       CursorListCommand.self, CursorShowCommand.self, CursorLagCommand.self, CursorSetCommand.self,
-      CursorDeleteCommand.self,
+      CursorWaitCommand.self, CursorDeleteCommand.self,
     ])
 }
 

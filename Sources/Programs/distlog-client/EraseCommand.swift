@@ -45,6 +45,12 @@ struct EraseCommand: Verb {
   var tags: [String] = []
 
   @Option(
+    help: ArgumentHelp(
+      "Of those keys or tags, erase only the records that also have this tag; repeatable.",
+      valueName: "tag"))
+  var withTag: [String] = []
+
+  @Option(
     name: .customLong("offset"),
     help: ArgumentHelp("Erase the record at this offset; repeatable.", valueName: "offset"))
   var offsets: [UInt64] = []
@@ -74,7 +80,10 @@ struct EraseCommand: Verb {
       throw ValidationError(
         deleted ? "--deleted concerns all logs: name none." : "Name a log, or '*' for all.")
     }
-    _ = try bytes(of: keys + tags)
+    guard withTag.isEmpty || offsets.isEmpty && !deleted else {
+      throw ValidationError("--with-tag narrows --key, --keys-from or --tag.")
+    }
+    _ = try bytes(of: keys + tags + withTag)
   }
 
   func run(_ context: VerbContext) async throws {
@@ -161,7 +170,7 @@ struct EraseCommand: Verb {
     request.log = log ?? ""
     let given: [[UInt8]] = try bytes(of: terms)
     if tags.isEmpty { request.keys = given } else { request.tags = given }
-    request.offsets = offsets
+    (request.withTags, request.offsets) = (try bytes(of: withTag), offsets)
     request.deleted = deleted
     request.now = now
     request.dryRun = dryRun

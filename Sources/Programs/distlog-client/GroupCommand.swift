@@ -27,7 +27,7 @@ struct GroupCommand: ParsableCommand {
       GroupCreateCommand.self, GroupListCommand.self, GroupShowCommand.self, GroupSetCommand.self,
       GroupPauseCommand.self, GroupResumeCommand.self, GroupRedriveCommand.self,
       GroupResetCommand.self,
-      GroupSkipCommand.self, GroupDeleteCommand.self,
+      GroupSkipCommand.self, GroupWaitCommand.self, GroupDeleteCommand.self,
     ])
 }
 
@@ -65,6 +65,10 @@ struct GroupCreateCommand: Verb {
   @Option(help: "What stays in order. (default: key)")
   var by: Order?
 
+  @Option(
+    help: ArgumentHelp("Give the group only records with this tag. Repeatable.", valueName: "tag"))
+  var tagFilter: [String] = []
+
   @Flag(help: "Succeed if the group exists with these settings.")
   var ifNotExists = false
 
@@ -78,7 +82,7 @@ struct GroupCreateCommand: Verb {
     let (source, client) = (try SourceLogs(logs), try context.client())
     var options = settings.options
     options.start = try await source.start(from ?? .earliest, client)
-    options.slots = slots
+    (options.slots, options.tagFilter) = (slots, tagFilter)
     options.ordersByLog = by == .log
     if ifNotExists, from != nil, options.start == .earliest {
       try await client.warnOfUnusedStart(ofGroup: name)

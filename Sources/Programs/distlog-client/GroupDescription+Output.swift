@@ -28,6 +28,7 @@ extension GroupDescription {
     object.set("name", name)
     object.set("logs", logs)
     object.set("by", options.ordersByLog ? "log" : "key")
+    if !options.tagFilter.isEmpty { object.set("tagFilter", options.tagFilter) }
     object.set("slotCount", options.slots ?? 0)
     object.set("memberCount", memberCount)
     object.set("lag", lag)
@@ -57,6 +58,9 @@ extension GroupDescription {
     var table = Table([("FIELD", .left), ("VALUE", .left)])
     table.add(["name", name])
     table.add(["logs", logs.joined(separator: ",")])
+    if !options.tagFilter.isEmpty {
+      table.add(["tag filter", options.tagFilter.map(JSONText.quoted).joined(separator: ", ")])
+    }
     table.add(["slots", "\(options.slots ?? 0), by \(options.ordersByLog ? "log" : "key")"])
     if !state.isEmpty { table.add(["state", state]) }
     table.add(["members", "\(memberCount)"])

@@ -32,7 +32,8 @@ struct MembershipOptions: ParsableArguments {
   }
 
   func validate(with reading: ReadingOptions) throws {
-    try command.validate(frame: reading.frame, format: reading.format)
+    try command.validate(
+      frame: reading.encoding == nil ? reading.frame : .json, format: reading.format)
     guard command.batch == nil || (reading.number == nil && reading.maxBytes == nil) else {
       throw ValidationError("--batch excludes -n and --max-bytes.")
     }
@@ -53,6 +54,7 @@ struct MembershipOptions: ParsableArguments {
     var options = GroupMember.Options()
     options.group = settings.options
     options.group.start = try await source.start(start ?? .earliest, client)
+    options.group.tagFilter = reading.tagFilter
     options.namesStart = start != nil
     options.follows = follows
     options.lost = reading.onLost == .skip ? .skip : .fail

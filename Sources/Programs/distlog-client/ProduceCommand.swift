@@ -33,8 +33,8 @@ struct ProduceCommand: Verb {
 
       --frame sets the input format. lines: one record per line, including empty lines. nul: records end with a zero \
       byte. length: a 4-byte big-endian length before each record, for binary data. json: one object per line, as \
-      `consume --frame json` or HTTP's ?view=ndjson prints it. Lines of your own, such as {"key":"ada","value":"paid"}, \
-      need --encoding. whole: one record per file.
+      `consume --frame json` prints it or as HTTP takes it, such as {"key":"ada","id":"e1","value":{"paid":7}}. Strings \
+      that may be text or base64 need --encoding. whole: one record per file.
 
       --delay and --at need a queue; see `help queue`. --id needs a queue or an indexed log. A JSON line can have its own \
       "id", "tags", "delay" (seconds, or as in "10m") or "at".

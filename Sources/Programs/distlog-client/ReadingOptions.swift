@@ -5,6 +5,10 @@ import Foundation
 
 import enum LogAPI.TimePoint
 
+import struct LogAPI.RecordText
+
+extension RecordText.Encoding: ExpressibleByArgument {}
+
 /// The flags shared by `consume`, `cat` and `tail`: how much to read and how to print records.
 struct ReadingOptions: ParsableArguments {
   @Option(
@@ -47,6 +51,10 @@ struct ReadingOptions: ParsableArguments {
     help: ArgumentHelp("Output format with escapes: \(RecordFormat.help).", valueName: "format"))
   var format: String?
 
+  @Option(
+    help: "Print JSON lines as HTTP does. A value that does not fit this encoding gets the next.")
+  var encoding: RecordText.Encoding?
+
   @Flag(help: "Include every record acknowledged before this command started (linearizable read).")
   var linearizable = false
 
@@ -64,7 +72,11 @@ struct ReadingOptions: ParsableArguments {
       valueName: "tag"))
   var tagFilter: [String] = []
 
-  var hasFilter: Bool { !keyFilter.isEmpty || !tagFilter.isEmpty }
+  @Option(
+    help: ArgumentHelp("Print only records that also have this tag. Repeatable.", valueName: "tag"))
+  var withTag: [String] = []
+
+  var hasFilter: Bool { !keyFilter.isEmpty || !tagFilter.isEmpty || !withTag.isEmpty }
 
   enum OnLost: String, CaseIterable, ExpressibleByArgument {
     case fail
@@ -78,12 +90,17 @@ struct ReadingOptions: ParsableArguments {
     _ = try RecordWriter.chosen(frame, format)
     if keyFilter.contains("") { throw ValidationError("--key-filter must not be empty.") }
     if tagFilter.contains("") { throw ValidationError("--tag-filter must not be empty.") }
+    if withTag.contains("") { throw ValidationError("--with-tag must not be empty.") }
+    guard encoding == nil || format == nil && frame ?? .json == .json else {
+      throw ValidationError("--encoding is for --frame json.")
+    }
   }
 
   @MainActor
   func run(
     from start: StartPosition, to stop: StopPosition?, _ context: VerbContext,
-    cursor: (name: String, interval: CursorKeeper.Interval)? = nil, isBackward: Bool = false
+    cursor: (name: String, interval: CursorKeeper.Interval)? = nil, isBackward: Bool = false,
+    after: Guard? = nil
   ) async throws {
     var options = ConsumeOptions()
     options.logs = try several(context)
@@ -104,6 +121,7 @@ struct ReadingOptions: ParsableArguments {
     options.isLinearizable = linearizable
     options.keys = keyFilter.map { Array($0.utf8) }
     options.tags = tagFilter.map { Array($0.utf8) }
+    (options.withTags, options.after) = (withTag.map { Array($0.utf8) }, after)
     if isBackward {
       guard !options.readsSeveral else {
         throw ProgramFailure.usage("--backward reads a single log")
@@ -163,7 +181,7 @@ struct ReadingOptions: ParsableArguments {
     }
     guard stop == nil || stop == .end else { throw refuse("--to can only be end") }
     guard !hasCursor, !hasFilter else {
-      throw refuse("there is no --cursor, no --key-filter and no --tag-filter")
+      throw refuse("there is no --cursor, no --key-filter, no --tag-filter and no --with-tag")
     }
   }
 
@@ -175,7 +193,8 @@ struct ReadingOptions: ParsableArguments {
     -> RecordWriter
   {
     let chosen: RecordWriter? =
-      try RecordWriter.chosen(frame, format) ?? (context.isJSON ? .framing(.json) : nil)
+      try encoding.map { .records(RecordText(preferring: $0, in: "")) }
+      ?? RecordWriter.chosen(frame, format) ?? (context.isJSON ? .framing(.json) : nil)
     if isPrinted, context.output.isTerminal {
       return .escaping(chosen ?? .format(RecordFormat(forTerminalWithLog: isForSeveral)))
     }

@@ -151,8 +151,7 @@ def the_command_line_and_http_read_the_json_of_each_other(cluster):
         lines = http("GET", f"stream/source?view=ndjson&encoding={encoding}")
         cluster.client("produce", "--log", encoding, "--frame", "json", text=lines)
         equal(stored(encoding), stored("source"), encoding)
-    for line, error in [({"valeu": 1}, "not a member"), ({"key": "abcd"}, 'the key has no "encoding"'),
-                        ({"value": 1}, "a string")]:
+    for line, error in [({"valeu": 1}, "not a member"), ({"value": 1}, "a string")]:
         cluster.client("produce", "--frame", "json", text=json.dumps({"encoding": "text", "value": "", **line}).encode(),
                        code=64 if "valeu" in line else 74, says=error)
     client.create("posted")

@@ -181,7 +181,7 @@ def invalid_arguments_and_foreign_folders_are_refused(work):
     equal([path.name for path in (work / "mine").iterdir()], ["letter"], "files in the folder")
     check_refused(work / "none", "--nodes", "0", code=64, says="--nodes must be 1 to 7, not 0")
     check_refused(work / "none", "--nodes", "8", code=64, says="--nodes must be 1 to 7, not 8")
-    check_refused(work / "none", port=70_000, code=64, says="must be 1 to 65000")
+    check_refused(work / "none", port=70_000, code=64, says="must be 0 to 65000")
     check_refused(work / "mine/letter", code=74, says="letter")
     true(not (work / "none").exists(), "nothing is created after a usage error")
 

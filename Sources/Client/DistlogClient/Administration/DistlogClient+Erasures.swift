@@ -96,26 +96,27 @@ extension DistlogClient {
   ///   - log: a log, a queue, a topic, a partition, or a prefix with `*`.
   ///   - keys: at most 10,000.
   ///   - tags: instead of keys, values of the header `distlog-tag`.
+  ///   - withTags: narrows keys or tags to the records that also have each of these.
   ///   - offsets: instead of keys and tags.
   ///   - now: whether the sweep of the bytes begins at once, not after 7 days.
   ///   - dryRun: whether only to count the records.
   public func erase(
-    _ log: String, keys: [String] = [], tags: [String] = [], offsets: [UInt64] = [],
-    now: Bool = false, dryRun: Bool = false
+    _ log: String, keys: [String] = [], tags: [String] = [], withTags: [String] = [],
+    offsets: [UInt64] = [], now: Bool = false, dryRun: Bool = false
   ) async throws(DistlogError) -> ErasureResult {
     try await erase(
       log, binaryKeys: keys.map { Array($0.utf8) }, tags: tags.map { Array($0.utf8) },
-      offsets: offsets, now: now, dryRun: dryRun)
+      withTags: withTags.map { Array($0.utf8) }, offsets: offsets, now: now, dryRun: dryRun)
   }
 
   /// Erases records by keys and tags that are not text.
   public func erase(
-    _ log: String, binaryKeys keys: [[UInt8]], tags: [[UInt8]] = [], offsets: [UInt64] = [],
-    now: Bool = false, dryRun: Bool = false
+    _ log: String, binaryKeys keys: [[UInt8]], tags: [[UInt8]] = [], withTags: [[UInt8]] = [],
+    offsets: [UInt64] = [], now: Bool = false, dryRun: Bool = false
   ) async throws(DistlogError) -> ErasureResult {
     var request: EraseRequest = EraseRequest()
     (request.log, request.keys, request.tags, request.offsets) = (log, keys, tags, offsets)
-    (request.now, request.dryRun) = (now, dryRun)
+    (request.withTags, request.now, request.dryRun) = (withTags, now, dryRun)
     return try await erase(request)
   }
 

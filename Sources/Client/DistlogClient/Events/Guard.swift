@@ -1,5 +1,4 @@
 internal import LogAPI
-internal import TextFormats
 
 /// The condition of a write: its log has no record with one of these keys or tags at or after `offset`.
 ///
@@ -12,6 +11,8 @@ public struct Guard: Sendable, Equatable {
   public var tags: [[UInt8]]
   /// 0 means that the keys and tags are new.
   public let offset: UInt64
+  /// For a read that goes on after the guard.
+  private var withTags: [[UInt8]] = []
   private var logID: UInt64 = 0
   private var history: UInt64?
   /// Rises with each erasure in the log.
@@ -31,40 +32,26 @@ public struct Guard: Sendable, Equatable {
     self.offset = offset
   }
 
-  /// Reads a `text`, or a bare offset.
-  package init?(text: String) {
-    let parts: [Substring] = text.split(
-      separator: "~", maxSplits: 1, omittingEmptySubsequences: false)
-    guard let offset = UInt64(parts[0]) else { return nil }
-    self.init(unchangedSince: offset)
-    guard parts.count == 2 else { return }
-    let words: [Substring] = parts[1].split(separator: ".", omittingEmptySubsequences: false)
-    guard case let numbers = words.suffix(3).compactMap({ UInt64($0) }), numbers.count == 3,
-      numbers[2] > 0, words.count > 3
-    else { return nil }
-    (logID, history, erasures) = (numbers[0], numbers[1], numbers[2])
-    for word in words.dropLast(3) {
-      guard let term = Base64.decode(String(word.dropFirst())), !term.isEmpty else { return nil }
-      switch word.first {
-      case "k": keys.append(term)
-      case "t": tags.append(term)
-      default: return nil
-      }
-    }
+  /// Reads the `text` of a guard, or a bare offset.
+  public init?(text: String) {
+    guard let message = LogAPI.Guard(text: text) else { return nil }
+    self.init(message)
   }
 
-  /// The guard of a read up to this offset, for the command line. After the offset and `~` come its keys and tags in base64, each
-  /// after `k` or `t`, and then the log, the history and the erasures. Those are last, so that a text that is cut is refused.
+  /// The whole guard in one word, to be stored with a snapshot. The command line, HTTP and the Python library take it, too.
+  public var text: String { message.text }
+
+  /// The guard of the same read, had it ended at this offset.
   package func text(upTo offset: UInt64) -> String {
-    let terms: [String] =
-      keys.map { "k" + Base64.encode($0) } + tags.map { "t" + Base64.encode($0) }
-    return "\(offset)~"
-      + (terms + [logID, history ?? 0, erasures].map { "\($0)" }).joined(separator: ".")
+    var shorter: LogAPI.Guard = message
+    shorter.offset = offset
+    return shorter.text
   }
 
   init(_ message: LogAPI.Guard) {
     (keys, tags, offset) = (message.keys, message.tags, message.offset)
     (logID, history, erasures) = (message.logID, message.history, message.erasures)
+    withTags = message.withTags
     count = Count(records: message.records, end: message.countedEnd)
   }
 
@@ -72,7 +59,7 @@ public struct Guard: Sendable, Equatable {
     var message: LogAPI.Guard = LogAPI.Guard()
     (message.keys, message.tags, message.offset) = (keys, tags, offset)
     (message.logID, message.history, message.erasures) = (logID, history, erasures)
-    message.records = count.records
+    (message.withTags, message.records) = (withTags, count.records)
     message.countedEnd = count.end
     return message
   }

@@ -19,21 +19,25 @@ extension DistlogClient {
   /// - Parameters:
   ///   - keys: at most 256, together with the tags.
   ///   - tags: values of the header `distlog-tag`.
+  ///   - withTags: a record must also have each of these. The guard ignores them.
   ///   - log: the log's name.
+  ///   - after: the guard of an earlier history, as saved with a snapshot, to get only what has followed that. Throws GUARD_STALE
+  ///     if the earlier records are no longer the same, as after their erasure or a restore.
   ///   - isBackward: whether the newest record comes first.
   ///   - limit: the maximum number of records; nil for all.
   public func history(
-    keys: [String] = [], tags: [String] = [], in log: String, isBackward: Bool = false,
-    limit: UInt64? = nil
+    keys: [String] = [], tags: [String] = [], withTags: [String] = [], in log: String,
+    after: Guard? = nil, isBackward: Bool = false, limit: UInt64? = nil
   ) async throws(DistlogError) -> History {
     var options: ConsumeOptions = ConsumeOptions()
     options.keys = keys.map { Array($0.utf8) }
     options.tags = tags.map { Array($0.utf8) }
+    (options.withTags, options.after) = (withTags.map { Array($0.utf8) }, after)
     (options.log, options.isBackward, options.limit) = (log, isBackward, limit)
     return try await history(options)
   }
 
-  /// Returns the history of any read with keys or tags, such as one that starts after a snapshot. The stop `never` counts as
+  /// Returns the history of any read with keys or tags. The stop `never` counts as
   /// `end`. To follow a history, use `consume` with `wantsGuard`.
   public func history(_ options: ConsumeOptions) async throws(DistlogError) -> History {
     guard options.limit != 0 else { throw .badOptions("a history's limit must be above 0") }

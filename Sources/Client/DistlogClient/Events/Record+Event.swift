@@ -9,8 +9,8 @@ extension Record {
   ///
   /// - Parameters:
   ///   - id: the log stores it once, for as long as its record exists. A write that is stored with the same ids, keys and values
-  ///     is acknowledged as a duplicate; any other use of an existing id fails with the reason CONFLICT. Write it with `produce`
-  ///     or `produceAll`: a `Producer` refuses it, and so does a log without an index. nil keeps the id in the record's headers.
+  ///     is acknowledged as a duplicate; any other use of an existing id fails with the reason CONFLICT. Write it with `produce`,
+  ///     `produceAll` or as a worker's output: a `Producer` refuses it, and so does a log without an index. nil keeps the id in the record's headers.
   ///   - tags: at most 8 in all. Histories and guards can name them, like keys.
   public func asEvent(id: String? = nil, tags: [String] = []) -> Record {
     var event: Record = self

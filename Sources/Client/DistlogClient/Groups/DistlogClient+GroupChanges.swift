@@ -5,7 +5,7 @@ extension DistlogClient {
   ///
   /// - Parameters:
   ///   - name: the group's name.
-  ///   - options: the new settings. `start`, `slots` and `ordersByLog` cannot change.
+  ///   - options: the new settings. `start`, `slots`, `tagFilter` and `ordersByLog` cannot change.
   ///   - clearsMaxAttempts: gives the group the rule of one without `GroupOptions.maxAttempts`.
   ///   - clearsDeadLetterLog: makes the group retry failing records for ever.
   @discardableResult

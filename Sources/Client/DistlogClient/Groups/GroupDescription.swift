@@ -100,7 +100,7 @@ public struct GroupDescription: Sendable, Equatable {
     kafka = info.kafka.map(KafkaGroupDescription.init)
     logs = config.logs
     options.slots = Int(config.slots)
-    options.ordersByLog = config.byLog
+    (options.ordersByLog, options.tagFilter) = (config.byLog, config.tags)
     options.session = .milliseconds(config.sessionMs)
     options.processingLimit = .milliseconds(config.processingLimitMs)
     options.deadLetterLog = config.deadLetterLog.isEmpty ? nil : config.deadLetterLog

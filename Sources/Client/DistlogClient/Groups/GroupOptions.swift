@@ -21,6 +21,8 @@ public struct GroupOptions: Sendable, Equatable {
   public var slots: Int?
   /// Whether each log stays in order, whatever its keys. Fixed at creation.
   public var ordersByLog = false
+  /// The group gets only the records with one of these tags; empty for all. Fixed at creation; later members inherit it.
+  public var tagFilter: [String] = []
   /// How long a silent member keeps its slots; by default 10 seconds.
   public var session: Duration?
   /// How long a handler may take for one record or batch before that fails; by default 5 minutes.
@@ -45,7 +47,7 @@ public struct GroupOptions: Sendable, Equatable {
     }
     var config = GroupConfig()
     config.logs = logs.map { $0.isEmpty ? LogName.default : $0 }
-    config.byLog = ordersByLog
+    (config.byLog, config.tags) = (ordersByLog, tagFilter)
     config.deadLetterLog = deadLetterLog ?? ""
     config.slots = try .setting(slots, "the number of slots")
     config.maxAttempts = try .setting(maxAttempts, "the number of attempts")

@@ -50,7 +50,7 @@ struct MemberCore {
   private static let readWaitMs: UInt32 = 1000
   /// Refusals of a commit that one record can cause. Ending the member would end each successor, too.
   private static let outputFaults: [ErrorReason?] = [
-    .recordTooLarge, .messageTooLarge, .invalidArgument,
+    .recordTooLarge, .messageTooLarge, .invalidArgument, .conflict,
   ]
 
   private var join: JoinGroupRequest

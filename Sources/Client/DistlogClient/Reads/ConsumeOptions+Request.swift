@@ -10,7 +10,9 @@ extension ConsumeOptions {
   /// Whether the read goes by positions, not by offsets.
   package var readsSeveral: Bool { readsAllPartitions || !logs.isEmpty }
 
-  package var hasFilter: Bool { !key.isEmpty || !keys.isEmpty || !tags.isEmpty }
+  package var hasFilter: Bool {
+    !key.isEmpty || !keys.isEmpty || !tags.isEmpty || !withTags.isEmpty || after != nil
+  }
 
   /// A server that is cut off from the others knows an old end of the log.
   var asksLeaderForEnd: Bool { stop == .end && !takesLocalEnd }
@@ -18,6 +20,7 @@ extension ConsumeOptions {
   func check() throws(DistlogError) {
     if logs.isEmpty { _ = try DistlogClient.target(log) }
     guard logs.isEmpty || logID == 0 else { throw .badOptions("logs excludes logID") }
+    guard after == nil || start == .earliest else { throw .badOptions("after excludes start") }
     try checkForTopic()
   }
 
@@ -43,11 +46,11 @@ extension ConsumeOptions {
     request.consistency = isLinearizable || ownsCursor || asksLeaderForEnd ? .linearizable : .local
     request.onTruncated = lost == .skip ? .earliest : .fail
     request.keyFilter = key
-    (request.keys, request.tags) = (keys, tags)
+    (request.keys, request.tags, request.withTags) = (keys, tags, withTags)
     (request.backward, request.limit, request.withGuard) = (isBackward, limit ?? 0, asksForGuard)
     let (seconds, attoseconds) = heartbeat.components
     request.heartbeatMs = UInt32(clamping: seconds * 1000 + attoseconds / 1_000_000_000_000_000)
-    setStart(of: &request)
+    if let after { request.after = after.message } else { setStart(of: &request) }
     setStop(of: &request)
     return request
   }
@@ -64,7 +67,10 @@ extension ConsumeOptions {
     request.stop = .offset
     request.stopOffset = 0
     (request.backward, request.limit, request.withGuard) = (false, 0, false)
-    if !startMoves { (request.keyFilter, request.keys, request.tags) = ([], [], []) }
+    if request.after.take() != nil { request.start = .earliest }
+    if !startMoves {
+      (request.keyFilter, request.keys, request.tags, request.withTags) = ([], [], [], [])
+    }
     request.stableNext = start == .next
     return request
   }
@@ -125,8 +131,11 @@ extension ConsumeOptions {
   mutating func resume(after batch: RecordBatch) {
     guard !readsSeveral else { return position = batch.position }
     (logID, hadOnePartition) = (batch.logID, true)
-    history = batch.history
-    start = .offset(batch.nextOffset)
+    if after == nil {
+      (start, history) = (.offset(batch.nextOffset), batch.history)
+    } else {
+      after = batch.guard ?? after
+    }
     if stop == .end { stop = .offset(batch.endOffset) }
   }
 
@@ -140,7 +149,7 @@ extension ConsumeOptions {
   /// Moves the start forward to `position`, up to which the server has read. With a key filter, that can be far beyond
   /// the last record returned. `earliest` becomes an offset, too: later it could lie beyond records that were not read.
   mutating func resume(at position: (offset: UInt64, history: UInt64)?) {
-    guard !readsSeveral, !isBackward, let position else { return }
+    guard !readsSeveral, !isBackward, after == nil, let position else { return }
     if case .offset(let offset) = start, position.offset < offset { return }
     start = .offset(position.offset)
     history = position.history

@@ -67,6 +67,11 @@ public struct ConsumeOptions: Sendable, Equatable {
   public var keys: [[UInt8]] = []
   /// Values of the header `distlog-tag`; see `keys`.
   public var tags: [[UInt8]] = []
+  /// A record must also have each of these tags; at most 32. A guard ignores them, and so covers more than was read.
+  public var withTags: [[UInt8]] = []
+  /// Instead of `start`: the guard of an earlier read, as saved with a snapshot. This read has the same filter, and returns what
+  /// has followed it. It fails with GUARD_STALE if the earlier records are no longer the same. Implies `wantsGuard`.
+  public var after: Guard?
   /// Whether the newest record comes first. The stop `never` counts as `end`. This and the next two need a single log.
   public var isBackward: Bool = false
   /// The read ends after this number of records; nil for no limit.

@@ -48,12 +48,15 @@ package final class ConsumeSession {
   private static let heartbeatsPerSilence = 3
   /// For a read that stops: heartbeats name the transaction that it waits for, so a long timeout must not delay them.
   private static let maxHeartbeatInterval: Duration = .seconds(2)
+  /// For a filtered read: heartbeats tell it that other records have passed, and somebody may wait for its cursor.
+  private static let maxProgressInterval: Duration = .milliseconds(500)
 
   init(_ options: ConsumeOptions, resolver: Resolver, timeout: Duration) {
     self.options = options
     if options.logs.isEmpty, !options.position.isEmpty { self.options.readsAllPartitions = true }
     if options.isBackward, options.stop == .never { self.options.stop = .end }
-    if options.wantsGuard { self.options.isLinearizable = true }
+    if options.after != nil { self.options.wantsGuard = true }
+    if self.options.wantsGuard { self.options.isLinearizable = true }
     self.resolver = resolver
     self.timeout = timeout
   }
@@ -100,7 +103,7 @@ package final class ConsumeSession {
         firstGuard = firstGuard ?? batch.guard
         if options.isBackward { batch.guard = firstGuard }
         // Another server does not know that an erasure has followed the first records.
-        if let first = firstGuard { batch.guard?.erasures = first.erasures }
+        if let first = firstGuard, options.after == nil { batch.guard?.erasures = first.erasures }
         if batch.count > 0 { unreadable = nil }
         if awaitsPosition, !batch.position.isEmpty { stream.take()?.cancel() }
         if batch.isStalled { await leaveStalledServer(isolation: actor) }
@@ -267,6 +270,7 @@ package final class ConsumeSession {
     }
     var heartbeat: Duration = maxSilence / Self.heartbeatsPerSilence
     if options.stop != .never { heartbeat = min(heartbeat, Self.maxHeartbeatInterval) }
+    if options.hasFilter { heartbeat = min(heartbeat, Self.maxProgressInterval) }
     var request = options.request(heartbeat: heartbeat)
     // Only a request with `keys` or `tags` gets heartbeats while the server searches for its start.
     if !request.keyFilter.isEmpty {

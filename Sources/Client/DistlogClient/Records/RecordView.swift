@@ -1,3 +1,4 @@
+package import LogAPI
 package import Protobuf
 
 /// A consumed record that refers to the bytes of its message without copying them. Valid only as long as the message.
@@ -66,6 +67,14 @@ package struct RecordView {
 }
 
 extension RecordView {
+  /// The same record in the view that the servers use.
+  package func decoded() throws(DistlogError) -> LogAPI.RecordView {
+    guard let record = LogAPI.RecordView(stored: bytes) else {
+      throw .unexpectedResponse("a record that is not as servers store it")
+    }
+    return record
+  }
+
   /// Like `headers()`, but throws `DistlogError`.
   package func decodedHeaders() throws(DistlogError) -> [Record.Header] {
     do {

@@ -10,7 +10,11 @@ internal import Protobuf
 struct NewField: Sendable {
   /// Only what users ask for belongs here. A field that the library sets by itself must be harmless to ignore.
   static let all: [NewField] = [
-    NewField("a list of finished erasures", in: ["ListErasures"], at: [3])
+    NewField("a list of finished erasures", in: ["ListErasures"], at: [3]),
+    NewField("a read that needs each of several tags", in: ["Consume", "ConsumeStream"], at: [34]),
+    NewField("a read after a guard", in: ["Consume", "ConsumeStream"], at: [35]),
+    NewField("an erasure that needs each of several tags", in: ["Erase"], at: [9]),
+    NewField("a group with a tag filter", in: ["CreateGroup", "JoinGroup"], at: [2, 9]),
   ]
   static let level: UInt32 = 12
 

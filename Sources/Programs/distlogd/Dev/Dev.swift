@@ -25,22 +25,23 @@ struct Dev: AsyncParsableCommand {
   var nodes: Int?
   @Option(help: "The folder for data, certificates and logs.")
   var data = "distlog-dev"
-  @Option(help: "gRPC port of the first server; the others use the ports after it.")
-  var port = Self.usualPort
+  @Option(
+    help: "gRPC port of the first server; the others use the ports after it. 0: any free ports.")
+  var port = DevPorts.usual
   @Option(
     help:
       "Kafka port of the first server (default: 9092; free ports if it is taken, or with --port).")
   var kafkaPort: Int?
+  @Flag(help: "Stop when standard input is closed, such as when the parent process ends.")
+  var stopWithStdin: Bool = false
   @OptionGroup var network: DevNetwork
-
-  private static let usualPort = 8401
 
   func validate() throws {
     guard (1...7).contains(nodes ?? 1) else {
       throw ValidationError("--nodes must be 1 to 7, not \(nodes ?? 0)")
     }
-    guard (1...65_000).contains(port) else {
-      throw ValidationError("--port must be 1 to 65000, not \(port)")
+    guard (0...65_000).contains(port) else {
+      throw ValidationError("--port must be 0 to 65000, not \(port)")
     }
     guard (1...65_000).contains(kafkaPort ?? 1) else {
       throw ValidationError("--kafka-port must be 1 to 65000, not \(kafkaPort ?? 0)")
@@ -48,19 +49,15 @@ struct Dev: AsyncParsableCommand {
   }
 
   func run() async throws {
-    let signals = Exit.orLeave { try Signals() }
+    let signals = Exit.orLeave { try Signals(endsWithInput: stopWithStdin) }
     let folder = Exit.orLeave { try DevFolder(data, nodes: nodes) }
-    let kafkaPorts =
-      if let kafkaPort { folder.nodes.indices.map { kafkaPort + $0 } } else {
-        await DevKafkaPorts.free(
-          folder.nodes.count, on: network.listen,
-          from: port == Self.usualPort ? DevKafkaPorts.usual : nil)
-      }
+    let ports: [DevPorts] = await DevPorts.chosen(
+      for: folder.nodes.count, from: port, kafka: kafkaPort, on: network.listen)
     let cluster = Exit.orLeave { () throws(any Error) in
       try folder.provide()
-      try folder.adapt(to: network, kafkaPorts: kafkaPorts)
+      try folder.adapt(to: network, kafkaPorts: ports.map(\.kafka))
       return DevCluster(
-        folder, network, port: port, kafkaPorts: kafkaPorts, viewerToken: try folder.viewerToken())
+        folder, network, ports: ports, viewerToken: try folder.viewerToken())
     }
     let status = await cluster.run(signals)
     guard status == 0 else { throw ExitCode(status) }

@@ -18,16 +18,15 @@ final class DevCluster {
   private static let restartSeconds = 5.0
 
   init(
-    _ folder: DevFolder, _ network: DevNetwork, port: Int, kafkaPorts: [Int], viewerToken: String
+    _ folder: DevFolder, _ network: DevNetwork, ports: [DevPorts], viewerToken: String
   ) {
     self.viewerToken = viewerToken
     self.folder = folder
     self.network = network
-    let ports = folder.nodes.indices.map { port + $0 }
-    let seeds = ports.map(network.address)
+    let seeds = ports.map { network.address($0.rpc) }
     servers = folder.nodes.enumerated().map { index, name in
       DevServer(
-        name, in: folder, network, port: ports[index], kafkaPort: kafkaPorts[index], seeds: seeds)
+        name, in: folder, network, ports: ports[index], seeds: seeds)
     }
     program = Self.ownPath
     (events, eventSink) = AsyncStream.makeStream()

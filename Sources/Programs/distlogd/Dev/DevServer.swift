@@ -34,19 +34,17 @@ final class DevServer {
       }
   }
 
-  /// - Parameters:
-  ///   - port: the port for gRPC. HTTP is on the port + 100, health on the port + 200.
-  ///   - seeds: the gRPC addresses of all servers.
+  /// - Parameter seeds: the gRPC addresses of all servers.
   init(
-    _ name: String, in folder: DevFolder, _ network: DevNetwork, port: Int, kafkaPort: Int,
+    _ name: String, in folder: DevFolder, _ network: DevNetwork, ports: DevPorts,
     seeds: [String]
   ) {
     self.name = name
     log = folder.file("\(name).log")
-    rpc = network.address(port)
-    http = network.address(port + 100)
-    health = "127.0.0.1:\(port + 200)"
-    kafka = network.address(kafkaPort)
+    rpc = network.address(ports.rpc)
+    http = network.address(ports.http)
+    health = "127.0.0.1:\(ports.health)"
+    kafka = network.address(ports.kafka)
     let joining =
       seeds.count == 1
       ? [] : ["--expect", "\(seeds.count)", "--join", seeds.joined(separator: ",")]
@@ -59,7 +57,7 @@ final class DevServer {
         "--auth-jwt-jwks", folder.tokenKeySet,
         "--auth-jwt-issuer", DevFolder.tokenIssuer, "--auth-jwt-audience", DevFolder.tokenAudience,
         "--acl-policy", folder.file("policy.csv"), "--log-format", "text",
-      ] + network.flags(rpc: port, http: port + 100, kafka: kafkaPort) + joining
+      ] + network.flags(rpc: ports.rpc, http: ports.http, kafka: ports.kafka) + joining
   }
 
   var id: Int32 { process?.processIdentifier ?? 0 }

@@ -41,7 +41,8 @@ struct RecordTextTests {
   }
 
   @Test(arguments: [
-    "", "[]", "{", #"{"value":1}"#, #"{"value":"a"}"#, #"{"value":"YQ=="} x"#,
+    "", "[]", "{", #"{"value":"paid"}"#, #"{"id":"e1","value":"abc="}"#,
+    #"{"key":"a","value":"YQ=="}"#, #"{"value":"YQ=="} x"#,
     #"{"timestamp":-1}"#, #"{"timestamp":"1970-01-01"}"#, #"{"timestamp":"1969-12-31"}"#,
     #"{"headers":{}}"#, #"{"headers":[{"value":"YQ=="}]}"#,
     "{\"value\":\"\u{1}\"}", #"{"a":"\ud800"}"#,
@@ -67,6 +68,21 @@ struct RecordTextTests {
       let error = error as? RecordJSON.Unreadable
       return error?.isUsage == true && error?.reason.contains(name) == true
     }
+  }
+
+  @Test(arguments: [
+    (#"{"key":"ada","id":"e1","value":{"paid": 7}}"#, #"{"paid": 7}"#),
+    (#"{"key":"ada","id":7,"value":"paid"}"#, "paid"), (#"{"key":"ada","value":"a b"}"#, "a b"),
+    (#"{"key":"ada","headers":{"from":"shop"},"value":"YQ=="}"#, "YQ=="),
+    (#"{"key":"ada","encoding":"base64","value":"YQ=="}"#, "a"),
+    (#"{"key":"YWRh","value":"YQ=="}"#, "a"),
+  ])
+  func `a line means what it means to HTTP, unless it is clearly in base64`(
+    text: String, value: String
+  ) throws {
+    let record = try Array(text.utf8).withUnsafeBytes { try RecordJSON.read($0) }
+    #expect(record.key == Array("ada".utf8))
+    #expect(record.value == Array(value.utf8))
   }
 
   @Test func `JSON members that the server sets are ignored`() throws {
