@@ -17,6 +17,8 @@ packages="$packages uvloop==0.24.0 truststore==0.10.5"
 packages="$packages celery==5.7.0 kombu==5.7.0 cronsim==2.9"
 # A framework for event sourcing, whose own tests judge histories and guards. They import a cipher.
 packages="$packages eventsourcing==9.5.6 pycryptodome==4.8.1"
+# The Python client has fixtures for pytest.
+packages="$packages pytest==9.2.0"
 venv=.tools/venv
 
 # An editable installation of the harness and the client. Its paths are relative, so a copy of the tree uses its own.

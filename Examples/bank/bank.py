@@ -1,7 +1,7 @@
 """A bank whose accounts all live in one indexed log. README.md shows how to run it.
 
-An event's key is its account, and a balance is the sum of an account's events. No lock is needed: a command reads the history
-of its accounts, decides, and writes with that history's guard. If another command came between, it decides again.
+An event's key is its account, and a balance is the sum of an account's events. No lock is needed: `execute` reads the history
+of a command's accounts, lets it decide, and writes with that history's guard. If another command came between, it decides again.
 """
 
 import argparse
@@ -61,20 +61,15 @@ class Bank:
 
     def _execute(self, id: str, events: list[Event]) -> bool:
         # The records of one write are stored together or not at all.
-        records = [distlog.Record(json.dumps(event).encode(), account.encode(), id=f"{id}/{number}")
-                   for number, (account, event) in enumerate(events)]
-        while True:
-            history = self._client.history(LOG, keys=[account for account, _ in events])
-            # A repeated command must not fail for the money that it has spent itself. The log drops it by its ids.
-            if all(record.id != records[0].id for record in history):
-                check_rules(events, balances(history))
-            try:
-                return not self._client.produce(*records, log=LOG, guard=history.guard).ids_exist
-            except distlog.Conflict as conflict:
-                if conflict.term == "id":
-                    raise Refused(f'the id "{id}" belongs to another command') from conflict
-            except distlog.GuardStale:
-                pass  # for example after a restore: the history may be another one
+        records = [distlog.Record(json.dumps(event).encode(), account.encode()) for account, event in events]
+
+        def decide(history: distlog.History) -> list[distlog.Record]:
+            check_rules(events, balances(history))
+            return records
+        stored = self._client.execute(LOG, decide, keys=[account for account, _ in events], id=id)
+        if [(each.key, each.value) for each in stored] != [(each.key, each.value) for each in records]:
+            raise Refused(f'the id "{id}" belongs to another command')
+        return not stored.is_duplicate
 
 
 class Projection:
@@ -117,7 +112,7 @@ def main() -> None:
         else:
             try:
                 print("done" if getattr(bank, command)(**arguments) else "done before")
-            except Refused as refusal:
+            except (Refused, distlog.Conflict) as refusal:
                 sys.exit(f"refused: {refusal}")
 
 

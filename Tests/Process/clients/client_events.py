@@ -6,6 +6,7 @@ import json
 import signal
 import sys
 
+import distlog
 from harness import checks, clusters, servers
 from harness.checks import HANG, equal
 from harness.clients.readerprograms import running
@@ -119,6 +120,58 @@ def each_line_with_an_id_is_stored_once_however_it_is_batched(cluster):
 
 
 @check
+def a_narrowed_history_is_read_on_after_its_guard(cluster):
+    run(cluster, "log create snapshots --index on")
+    for key, tag in ("a", "x"), ("a", "y"), ("b", "x"):
+        run(cluster, f"produce --log snapshots --key {key} --tag {tag} v")
+    found, guard = guarded(cluster, "consume snapshots --key-filter a --with-tag x")
+    run(cluster, "erase snapshots --key b --with-tag x --yes")
+    run(cluster, "produce --log snapshots --key a --tag x v")
+    later, guard = guarded(cluster, f"consume snapshots --after {guard}")
+    equal((found, later), ([0], [3]))
+    equal(distlog.Guard.from_text(guard).text, guard)
+    run(cluster, f"produce --log snapshots --key a --unchanged-since {guard} v")
+    run(cluster, "erase snapshots --key a --with-tag y --yes")
+    equal(history(cluster, "consume snapshots --key-filter a"), ([0, 3, 4], 5))
+    run(cluster, f"consume snapshots --after {guard}", code=12, says="were erased")
+
+
+@check
+def a_group_with_a_tag_filter_and_a_cursor_are_awaited(cluster):
+    run(cluster, "log create awaited --index on")
+    for tag in "x", "y", "x", "y":
+        run(cluster, f"produce --log awaited --tag {tag} {tag}")
+    run(cluster, "group create of-x awaited --tag-filter x")
+    equal(json.loads(cluster.client("group", "show", "of-x", "-o", "json"))["tagFilter"], ["x"])
+    run(cluster, "group wait of-x 2 --timeout 1s", code=75, says="has not passed offset 2")
+    equal(run(cluster, "consume --group of-x"), ["x", "x"])
+    equal(run(cluster, "consume awaited --group of-y --tag-filter y"), ["y", "y"])
+    equal(run(cluster, "consume awaited --cursor c --tag-filter x"), ["x", "x"])
+    equal(run(cluster, "group wait of-x 3") + run(cluster, "cursor wait c 3 --log awaited"), [])
+
+
+@check
+def events_are_imported_and_exported_in_the_form_of_http(cluster):
+    events = b'''{"key": "ada", "id": "e1", "tags": ["paid"], "value": {"cents": 12345678901234567890}}
+{"key": "bob", "id": 2, "value": "paid"}
+{"key": "eve", "id": "e3", "encoding": "base64", "value": "/w=="}
+'''
+
+    def exported(log, encoding):
+        return cluster.client("consume", log, "--frame", "json", "--encoding", encoding)
+    run(cluster, "log create imported --index on")
+    for _ in range(2):
+        run(cluster, "produce --log imported --frame json", text=events)
+    printed = [json.loads(line) for line in exported("imported", "json").splitlines()]
+    equal([(line["key"]["value"], line["encoding"], line["value"]) for line in printed],
+          [("ada", "json", {"cents": 12345678901234567890}), ("bob", "text", "paid"), ("eve", "base64", "/w==")])
+    for encoding in "json", "text", "base64":
+        run(cluster, f"log create as-{encoding} --index on")
+        run(cluster, f"produce --log as-{encoding} --frame json", text=exported("imported", encoding))
+        equal(exported(f"as-{encoding}", "base64"), exported("imported", "base64"))
+
+
+@check
 def flags_that_cannot_work_are_refused(cluster):
     run(cluster, "log create parts --partitions 2")
     for line, says in [
@@ -126,7 +179,7 @@ def flags_that_cannot_work_are_refused(cluster):
             ("produce --key a --unchanged-since 0 x", "name a log with --log"),
             ("consume --backward --follow", "--backward excludes"), ("consume --backward --cursor c", "--backward excludes"),
             ("consume a,b --backward", "a single log"), ("consume a,b --tag-filter t", "no --tag-filter"),
-            ("consume --group g --tag-filter t", "--group excludes")]:
+            ("consume --group g --with-tag t", "--group excludes")]:
         run(cluster, line, code=64, says=says)
     cluster.client("produce", "--tag", "", "x", code=64, says="must not be empty")
     run(cluster, "consume parts --key alice", code=78, says="--key-filter")

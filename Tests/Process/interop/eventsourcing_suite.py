@@ -1,4 +1,4 @@
-"""Runs the tests that the package `eventsourcing` has for its stores, with the adapter in `harness.clients.eventstore`.
+"""Runs the tests that the package `eventsourcing` has for its stores, with the adapter in `distlog.eventsourcing`.
 
     eventsourcing_suite.py [CHECK ...]
 
@@ -6,9 +6,10 @@ All its tests of recorders and of tagged events (DCB) run, the optional ones too
 application. These are left out:
 
 - TranscoderTestCase tests JSON, and ApplicationTestCase the package's own caches and settings.
-- The cases of `tests.projection` need a view that is stored with its position, and a subscription that another thread can stop.
+- The cases of `tests.projection` need a view that is stored with its position.
 """
 
+import concurrent.futures
 import contextlib
 import io
 import itertools
@@ -20,14 +21,15 @@ import unittest
 from unittest import mock
 
 import distlog
-from distlog import Conflict
+from distlog import Conflict, eventsourcing as eventstore, histories
 from eventsourcing.dcb import api as dcb, tests as dcb_tests
-from eventsourcing.persistence import IntegrityError
+from eventsourcing.dcb.application import DCBApplication
+from eventsourcing.persistence import IntegrityError, StoredEvent
 from eventsourcing.tests import application, persistence
 from eventsourcing.utils import Environment, get_topic
 from harness import checks, clusters, servers
 from harness.checks import HANG, equal
-from harness.clients import eventstore, pythonlibrary
+from harness.clients import pythonlibrary
 
 check = checks.Checks()
 names = (f"store-{number}" for number in itertools.count())
@@ -72,11 +74,11 @@ def an_application_runs_on_the_factory(client: distlog.Client) -> None:
         **dict.fromkeys(("expected_tracking_recorder_class", "expected_process_recorder_class"), eventstore.ProcessRecorder)}
 
     def set_up(test: persistence.InfrastructureFactoryTestCase) -> None:
-        test.env = Environment("TestCase", {"PERSISTENCE_MODULE": topic})
+        test.env = Environment("TestCase", {**os.environ, "PERSISTENCE_MODULE": "distlog.eventsourcing"})
         persistence.InfrastructureFactoryTestCase.setUp(test)
     run(client, persistence.InfrastructureFactoryTestCase, None, 9, setUp=set_up,
         **{name: lambda _, kind=kind: kind for name, kind in kinds.items()})
-    with mock.patch.dict(os.environ, PERSISTENCE_MODULE=topic):
+    with mock.patch.dict(os.environ, PERSISTENCE_MODULE="distlog.eventsourcing"):
         run(client, application.ExampleApplicationTestCase, None, 1, expected_factory_topic=topic)
     equal(client.offset("latest", log="BankAccounts.events"), 4, "the application's events")
 
@@ -104,6 +106,28 @@ def a_condition_with_and_ignores_an_event_that_has_only_one_of_its_tags(client: 
     equal([recorder.append([dcb.DCBEvent("kind", b"", tags)], both) for tags in (["a"], ["a", "b"])], [1, 2])
     error = pythonlibrary.raises(IntegrityError, lambda: recorder.append([dcb.DCBEvent("kind", b"")], both))
     equal(type(error.__cause__), Conflict)
+
+
+@check
+def events_before_a_snapshot_are_not_read(client: distlog.Client) -> None:
+    recorder = eventstore.ApplicationRecorder(client, next(names))
+    recorder.insert_events([StoredEvent("ada", version, "topic", b"") for version in range(1, 2001)])
+    for after, most in (2000, 32), (1990, 32), (1968, 32), (1967, 33), (1900, 100), (0, 2000):
+        with mock.patch.object(histories, "record_of", wraps=histories.record_of) as read:
+            equal([event.originator_version for event in recorder.select_events("ada", gt=after)], [*range(after + 1, 2001)])
+        equal(read.call_count, most, "records that were read")
+
+
+@check
+def another_thread_stops_a_subscription_that_waits(client: distlog.Client) -> None:
+    tagged = type("Tagged", (DCBApplication,), {})({"PERSISTENCE_MODULE": "distlog.eventsourcing"})
+    for recorder in eventstore.ApplicationRecorder(client, next(names)), tagged.recorder:
+        with recorder.subscribe() as subscription, concurrent.futures.ThreadPoolExecutor() as pool:
+            events = pool.submit(list, subscription)
+            equal(concurrent.futures.wait([events], 0.2).done, set())
+            subscription.stop()
+            equal(events.result(HANG), [])
+    tagged.close()
 
 
 if __name__ == "__main__":

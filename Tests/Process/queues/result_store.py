@@ -59,19 +59,22 @@ def a_large_value_is_compressed_or_refused_with_the_limit(_cluster, client):
 
 
 @check
-def watches_share_one_read_and_look_each_key_up_once(_cluster, client):
+def watches_look_each_key_up_once_and_get_no_other_results(_cluster, client):
     store = ResultStore(client, "shared", HOUR)
     raises(TimeoutError, lambda: store.wait("0", 0))
     with mock.patch.object(store, "_latest", wraps=store._latest) as lookups:
         watches = [waiting(store, str(number)) for number in range(20)]
-        equal(len({id(watch._follower) for each in results._followers.values() for key in each.watches
-                   for watch in each.watches[key]}), 1, "followers")
         for number, changes in enumerate(watches):
             store.set(str(number), b"started")
             store.set(str(number), b"done")
             equal([next(changes)[1], next(changes)[1]], [b"started", b"done"], "the changes")
     equal(lookups.call_count, 20, "look-ups")
     equal(store.wait("0", 0), b"done", "a value that is there")
+    with mock.patch.object(results, "record_of", wraps=results.record_of) as received:
+        changes = waiting(store, *(f"many-{number}" for number in range(600)))
+        store.append(*(store.record(key, b"done") for key in ("other", "many-599", "another", "many-0")))
+        equal({next(changes)[0], next(changes)[0]}, {"many-0", "many-599"})
+    equal(received.call_count, 2, "records that the client has received")
 
 
 @check

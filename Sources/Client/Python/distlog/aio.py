@@ -12,8 +12,10 @@ import asyncio
 import datetime
 import functools
 import importlib
+import inspect
 import os
 import re
+import weakref
 from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from contextlib import AsyncExitStack, aclosing
 from typing import TYPE_CHECKING, Any, Literal
@@ -25,13 +27,15 @@ from .admin.erasures import ErasureCalls
 from .admin.logs import LogCalls
 from .admin.transactions import TransactionCalls
 from .admin.users import UserCalls
+from .commands import Command, CommandOptions, Events, Execution
 from .concurrency import forks
 from .concurrency.runtime import AsyncioRuntime, Poller, Runtime
 from .configuration.settings import Settings
 from .groups.calls import GroupCalls, GroupOptions, config_of, start_of
 from .groups.session import Session
-from .histories import HistoryCalls
+from .histories import History, HistoryCalls
 from .members.member import Member as Member
+from .progress import ProgressCalls
 from .protocol.messages import method
 from .queues import termination
 from .queues.calls import QueueCalls
@@ -52,9 +56,11 @@ from .writes.writers import Writer, Writers
 if TYPE_CHECKING:
     from typing_extensions import Unpack
 
+_clients: weakref.WeakSet[Client] = weakref.WeakSet()  # for the fixtures in `testing`
+
 
 class Client(LogCalls, HistoryCalls, GroupCalls, QueueCalls, ScheduleCalls, TransactionCalls, UserCalls,
-             ErasureCalls, AdministrationCalls):
+             ErasureCalls, ProgressCalls, AdministrationCalls):
     """A client of one cluster. Goes on at another server when one fails. Can be shared by any number of tasks,
     by event loops, and with forked children.
 
@@ -86,6 +92,7 @@ class Client(LogCalls, HistoryCalls, GroupCalls, QueueCalls, ScheduleCalls, Tran
         self._clusters: dict[int, Cluster] = {}  # by process
         self._writers: dict[Poller, Writers] = {}
         self._is_closed: bool = False
+        _clients.add(self)
 
     @property
     def _cluster(self) -> Cluster:
@@ -173,6 +180,28 @@ class Client(LogCalls, HistoryCalls, GroupCalls, QueueCalls, ScheduleCalls, Tran
         requests = [self._request(append) for append in appends]
         return await self._own_writers(self._cluster).lend(Writer.write_all, requests)
 
+    async def execute(self, log: str, decide: Callable[[History], Events | Awaitable[Events]],
+                      **options: Unpack[CommandOptions]) -> Execution:
+        """Carries out a command: reads a history, calls `decide` with it, and writes the events that it returns.
+
+        If another write came between, it reads and calls again, so `decide` should do nothing but decide. Its exceptions end the
+        command. After an unknown outcome, the same events are sent again. If the history has events of this `id` already, they
+        are the result, and `decide` is not called. In a history of one key, events without a key get that one. In a
+        history of one tag, all get the tag if none has it.
+        `CommandOptions` has the other arguments, such as `key` and `id`.
+        """
+        command: Command = Command(self, log, **options)
+        while (history := await command.read()) is not None:
+            try:
+                decided: Events | Awaitable[Events] = decide(history)
+                events: Events = await decided if inspect.isawaitable(decided) else decided
+            except Exception:
+                if await command.was_done():
+                    break
+                raise
+            await command.write(events)
+        return command.result
+
     def _request(self, append: Append) -> dict[str, Any]:
         log, messages = self._cluster.log(append.log), [self._message(record) for record in append.records]
         if jobs.add_headers(append.records, messages, append.id, append.delay, append.at):
@@ -233,7 +262,10 @@ class Client(LogCalls, HistoryCalls, GroupCalls, QueueCalls, ScheduleCalls, Tran
 
     async def batches(self, start: Start = "earliest", *, stop: Stop = None, key: str | bytes | None = None,
                       on_lost: OnLost = "fail", **options: Unpack[ReadOptions]) -> AsyncGenerator[Batch, None]:
-        """Like `consume`, but returns the records in lists, which is faster. With `logs`, one may have only a position."""
+        """Like `consume`, but returns the records in lists, which is faster.
+
+        With a filter or `logs`, a batch may be empty. Its position then tells that other records have passed.
+        """
         read = Read(self._cluster, start, stop, key, on_lost, "", **options)
         async with aclosing(Consumer(self, read).responses()) as responses:
             async for response in responses:

@@ -15,13 +15,15 @@ import os
 import sys
 import threading
 import weakref
-from collections.abc import AsyncGenerator, AsyncIterator, Callable, Generator, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Generator, Iterator, Sequence
 from contextlib import ExitStack, closing, suppress
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
 
 from . import aio, blocking, exiting
+from .commands import Command, CommandOptions, Events, Execution
 from .concurrency.reactor import Reactor
 from .groups.calls import GroupOptions
+from .histories import History
 from .members.blocking_member import Member
 from .queues.job import Job
 from .reads import sends
@@ -125,7 +127,10 @@ class Client:
 
     def batches(self, start: Start = "earliest", *, stop: Stop = None, key: str | bytes | None = None,
                 on_lost: OnLost = "fail", **options: Unpack[ReadOptions]) -> Generator[Batch, None, None]:
-        """Like `consume`, but returns the records in lists, which is faster. With `logs`, one may have only a position."""
+        """Like `consume`, but returns the records in lists, which is faster.
+
+        With a filter or `logs`, a batch may be empty. Its position then tells that other records have passed.
+        """
         read = Read(self._client._cluster, start, stop, key, on_lost, "", **options)
         with closing(self._iterate(Consumer(self._client, read).responses())) as responses:
             for response in responses:
@@ -152,6 +157,19 @@ class Client:
         """A worker of a queue; see `aio.Client.queue`."""
         return Member(self, self._client.queue(name, lease=lease, worker=worker, stop_timeout=stop_timeout)._session)
 
+    def execute(self, log: str, decide: Callable[[History], Events], **options: Unpack[CommandOptions]) -> Execution:
+        """Reads a history, calls `decide` with it, and writes the events that it returns, once; see `aio.Client.execute`."""
+        command: Command = Command(self._client, log, **options)
+        while (history := self._reactor.run(command.read())) is not None:
+            try:
+                events: Events = decide(history)
+            except Exception:
+                if self._reactor.run(command.was_done()):
+                    break
+                raise
+            self._reactor.run(command.write(list(events) if isinstance(events, Iterator) else events))
+        return command.result
+
     def commit(self, name: str, next_offset: int, **options: Unpack[blocking.CommitOptions]) -> Cursor:
         """Moves a cursor, or creates it; see `aio.Client.commit`."""
         return self._reactor.run(self._client.commit(name, next_offset, **options))
@@ -161,6 +179,7 @@ class Client:
     history = blocking.call(aio.Client.history)
     latest = blocking.call(aio.Client.latest)
     offset = blocking.call(aio.Client.offset)
+    await_offset = blocking.call(aio.Client.await_offset)
     cursor = blocking.call(aio.Client.cursor)
     cursors = blocking.call(aio.Client.cursors)
     move_cursor = blocking.call(aio.Client.move_cursor)

@@ -7,6 +7,7 @@ from .admin.status import AccessDecision, BucketStatus, BucketVerification, Chec
 from .admin.transactions import OpenTransaction
 from .admin.users import AccessUpdate, Rule, UserInfo, random_password
 from .client import Client, Producer
+from .commands import Execution
 from .groups.calls import GroupInfo
 from .guards import Guard
 from .histories import History
@@ -23,7 +24,7 @@ from .worker import work
 
 __all__ = ["NULL", "AccessDecision", "AccessUpdate", "Acknowledgement", "Append", "Batch", "BucketStatus", "BucketVerification",
            "Checksum", "Client", "ClusterStatus", "Conflict", "Cursor", "DistlogError", "Erasure", "ErasureResult",
-           "Gap", "GroupInfo", "Guard", "GuardStale",
+           "Execution", "Gap", "GroupInfo", "Guard", "GuardStale",
            "HandlerTimeout", "History", "Identity", "Job", "JobErrorSummary", "JobInfo", "LogInfo", "Member", "NeverRetry",
            "NotIndexed", "OpenTransaction", "PartitionOffset", "Producer", "QueueFull", "QueueInfo", "Record", "RetryAfter",
            "Rule", "ScheduleInfo", "Server", "Tail", "UserInfo", "Work", "aio", "random_password", "work"]

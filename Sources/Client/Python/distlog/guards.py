@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import base64
+import re
 from collections.abc import Iterable, Sequence
 from dataclasses import KW_ONLY, dataclass, field
 from typing import Any
@@ -9,6 +11,7 @@ from typing import Any
 from .protocol.messages import message
 
 _Guard: Any = message("log.v1.Guard")
+_TEXT: re.Pattern[str] = re.compile(r"([0-9]+)(?:~((?:[ktw][A-Za-z0-9+/]{2,}\.)+)(?:n([0-9]+)\.)?([0-9]+)\.([0-9]+)\.([0-9]+))?")
 
 
 @dataclass(frozen=True)
@@ -24,6 +27,36 @@ class Guard:
     tags: Sequence[str | bytes] = ()
     origin: bytes = field(default=b"", repr=False)
     """In a history's guard: which log was read. By that, the servers notice a restore, or a new log of the same name."""
+
+    @property
+    def text(self) -> str:
+        """The whole guard in one word, to be stored with a snapshot. The command line, HTTP and Swift take it, too."""
+        seen: Any = messages_of(self)[0]
+        words: list[str] = [kind + base64.b64encode(term).decode().rstrip("=")
+                            for kind, terms in (("k", seen.keys), ("t", seen.tags), ("w", seen.with_tags)) for term in terms]
+        if not words:
+            return str(self.offset)
+        if seen.records and seen.counted_end == seen.offset:
+            words.append(f"n{seen.records - 1}")
+        return f"{self.offset}~{'.'.join(words)}.{seen.log_id}.{seen.history}.{seen.erasures}"
+
+    @staticmethod
+    def from_text(text: str) -> Guard:
+        """The guard whose `text` this is."""
+        try:
+            if not (match := _TEXT.fullmatch(text)):
+                raise ValueError("it has another form")
+            offset, words, count, log_id, history, erasures = match.groups("")
+            seen: Any = _Guard(offset=int(offset))
+            for word in words.split(".")[:-1]:
+                {"k": seen.keys, "t": seen.tags, "w": seen.with_tags}[word[0]].append(base64.b64decode(word[1:] + "=="))
+            if int(erasures or 0):
+                seen.log_id, seen.history, seen.erasures = int(log_id), int(history), int(erasures)
+            if count:
+                seen.records, seen.counted_end = int(count) + 1, seen.offset
+        except ValueError as error:
+            raise ValueError(f"{text[:80]!r} is not the text of a guard: {error}") from None
+        return guard_of(seen)
 
 
 Guards = Guard | list[Guard] | tuple[Guard, ...] | None

@@ -10,7 +10,6 @@ import zlib
 from collections import deque
 from collections.abc import Callable, Collection, Generator, Sequence
 from contextlib import aclosing, closing, suppress
-from functools import partial
 from typing import Any
 
 from . import adapters
@@ -24,11 +23,10 @@ from .types import Acknowledgement, DistlogError, Record, record_of
 _COMPRESS_FROM: int = 16 << 10  # bytes
 _ENCODING: str = "content-encoding"  # a header
 _LIFETIME: str = "max-age"  # a header, in seconds
-_LINGER: float = 1  # seconds for which a follower waits for new watches
+_MAX_KEYS: int = 256  # of one read
 _MAX_LOOKUPS: int = 32  # at the same time, for one call
 _RESTART_PAUSE: float = 0.1  # seconds
 
-_followers: dict[tuple[Cluster, str], _Follower] = {}  # a forked child has another `Cluster`
 _log: logging.Logger = logging.getLogger("distlog")
 
 
@@ -87,9 +85,9 @@ class ResultStore:
         """
         deadline: float = time.monotonic() + (math.inf if timeout is None else timeout)
         while True:
-            watch: _Watch = _Watch(self.client._client._cluster, keys)
+            watch: _Watch | None = None
             try:
-                self.client._reactor.run(self._begin(watch))
+                watch = self.client._reactor.run(self._begin(keys))
                 while True:
                     while watch.records:
                         if (value := _value_of(record := watch.records.popleft())) is not None:
@@ -109,7 +107,8 @@ class ResultStore:
                     yield None
                     time.sleep(_RESTART_PAUSE)
             finally:
-                watch.close()
+                if watch:
+                    watch.close()
 
     # Records
 
@@ -171,14 +170,10 @@ class ResultStore:
             raise errors[0]
         return found
 
-    async def _begin(self, watch: _Watch) -> None:
-        """Joins the follower first, and then looks the keys up, so that no record falls in between."""
-        end: Any = await locate(watch.cluster, self.log, "latest")
-        follower: _Follower | None = _followers.get((watch.cluster, self.log))
-        if not follower or follower.log_id != end.log_id:
-            follower = _followers[watch.cluster, self.log] = _Follower(watch.cluster, self.log, end.log_id, end.next_offset)
-        watch.join(follower, end.next_offset)
-        watch.put_first([record for record in await self._look_up(watch.keys) if record])
+    async def _begin(self, keys: Collection[str]) -> _Watch:
+        cluster: Cluster = self.client._client._cluster
+        end: Any = await locate(cluster, self.log, "latest")
+        return _Watch(cluster, self.log, keys, end, [record for record in await self._look_up(list(keys)) if record])
 
     def _prepare(self, is_start: bool = False) -> LogInfo:
         """Creates the log if it is missing, and makes it keep records for as long as this store needs them."""
@@ -223,85 +218,47 @@ def _value_of(record: Record | None) -> bytes | None:
 
 
 class _Watch:
-    """The records of some keys that one caller has yet to see. Each key's come in the order of their offsets."""
+    """The records of some keys that one caller has yet to see. Each key's come in the order of their offsets.
 
-    def __init__(self, cluster: Cluster, keys: Collection[str]) -> None:
-        self.cluster: Cluster = cluster
-        self.keys: list[str] = list(keys)
-        self.records: deque[Record] = deque()
-        self.changed: Condition = Condition(cluster.runtime)
-        self._next_offsets: dict[bytes, int] = {}  # by key; the follower may lag behind a look-up
-        self._follower: _Follower | None = None
+    It notes the log's end, and then looks the keys up. Only if the caller has to wait does it follow them from that end, so no
+    record falls in between. The servers send it no others.
+    """
 
-    def join(self, follower: _Follower, offset: int) -> None:
-        self._follower = follower
-        self._next_offsets = dict.fromkeys(map(str.encode, self.keys), offset)
-        for key in self._next_offsets:
-            follower.watches.setdefault(key, set()).add(self)
-
-    def put_first(self, records: list[Record]) -> None:
-        """Takes the records of a look-up, except for those keys of which the follower has brought as late a one."""
-        brought: dict[bytes, int] = {record.key: record.offset for record in self.records}
-        for record in records:
-            if record.offset > brought.get(record.key, -1):
-                self._next_offsets[record.key] = record.offset + 1
-                self.records.append(record)
-
-    def put(self, record: Record) -> None:
-        if record.offset >= self._next_offsets[record.key]:
-            self.records.append(record)
-            self.changed.notify()
+    def __init__(self, cluster: Cluster, log: str, keys: Collection[str], end: Any, found: list[Record]) -> None:
+        self.records: deque[Record] = deque(found)
+        self._cluster: Cluster = cluster
+        self._changed: Condition = Condition(cluster.runtime)
+        self._looked_up: dict[bytes, int] = {record.key: record.offset for record in found}
+        self._failure: Exception | None = None
+        self._tasks: list[asyncio.Future[None]] = []
+        unique: list[str] = list(dict.fromkeys(keys))
+        self._reads: list[Read] = [Read(cluster, end.next_offset, None, None, "fail", "", log, end.log_id,
+                                        keys=unique[first:first + _MAX_KEYS]) for first in range(0, len(unique), _MAX_KEYS)]
 
     async def wait(self, timeout: float) -> bool:
-        """Returns whether there are records. Raises the error that has ended the follower."""
-        assert self._follower
-        follower: _Follower = self._follower
-        await self.changed.until(lambda: self.records or follower.failure, timeout)
-        if follower.failure and not self.records:
-            raise follower.failure
+        """Returns whether there are records. Raises the error that has ended a read."""
+        while self._reads:
+            self._tasks.append(self._cluster.runtime.spawn(self._follow(self._reads.pop())))
+        await self._changed.until(lambda: self.records or self._failure, timeout)
+        if self._failure and not self.records:
+            raise self._failure
         return bool(self.records)
 
     def close(self) -> None:
         """Does not wait, since the cycle collector may end a generator in any thread."""
-        if self._follower:
-            self.cluster.runtime.poller().defer(partial(self._follower.remove, self, self._next_offsets))
-
-
-class _Follower:
-    """The one read of a log that serves all watches of a process. It is a task in the client's thread, and ends when unused."""
-
-    def __init__(self, cluster: Cluster, log: str, log_id: int, offset: int) -> None:
-        self.log_id: int = log_id
-        self.watches: dict[bytes, set[_Watch]] = {}  # by key
-        self.failure: Exception | None = None
-        cluster.runtime.spawn(self._run(Read(cluster, offset, None, None, "fail", "", log, log_id)))
-
-    def remove(self, watch: _Watch, keys: Collection[bytes]) -> None:
-        for key in keys:
-            self.watches[key].discard(watch)
-            if not self.watches[key]:
-                del self.watches[key]
-
-    async def _run(self, read: Read) -> None:
-        try:
-            await self._follow(read)
-        except Exception as error:
-            self.failure = error
-        except asyncio.CancelledError:
-            self.failure = ValueError("the client is closed")
-        if _followers.get((read.cluster, read.name)) is self:
-            del _followers[read.cluster, read.name]
-        for watch in {watch for watches in self.watches.values() for watch in watches}:
-            watch.changed.notify()
+        for task in self._tasks:
+            self._cluster.runtime.poller().post(task.cancel)
 
     async def _follow(self, read: Read) -> None:
-        used_at: float = time.monotonic()
-        async with aclosing(read.responses(await read.request())) as responses:
-            async for response in responses:  # also heartbeats
-                for record in response.records:
-                    for watch in self.watches.get(record.key, ()):
-                        watch.put(record_of(record))
-                if self.watches:
-                    used_at = time.monotonic()
-                elif time.monotonic() - used_at > _LINGER:
-                    return
+        try:
+            async with aclosing(read.responses(await read.request())) as responses:
+                async for response in responses:
+                    self.records += [record_of(record) for record in response.records
+                                     if record.offset > self._looked_up.get(record.key, -1)]
+                    if self.records:
+                        self._changed.notify()
+        except Exception as error:
+            self._failure = error
+        except asyncio.CancelledError:
+            self._failure = ValueError("the client is closed")
+        self._changed.notify()

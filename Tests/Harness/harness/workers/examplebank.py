@@ -53,9 +53,9 @@ class Customers:
             balances[account] += cents
             true(balances[account] >= 0, f"{account} is overdrawn at offset {record.offset}")
             found.append((record.headers[0].value.decode(), account, cents))
-        expected = collections.Counter((f"{name}/0", name, OPENING) for name in self._names)
+        expected = collections.Counter((name, name, OPENING) for name in self._names)
         for id, payer, payee, cents in self.done:
-            expected.update([(f"{id}/0", payer, -cents), (f"{id}/1", payee, cents)])
+            expected.update([(id, payer, -cents), (f"{id}#event-2", payee, cents)])
         expected.subtract(found)
         equal({event: count for event, count in expected.items() if count}, {}, "events that are missing (1) or surplus (-1)")
         true(self.done and self.refused, "some transfers were accepted, and some refused")

@@ -61,9 +61,10 @@ class ErasureCalls:
 
     async def erase(self, log: str, *, key: str | bytes | None = None, keys: Sequence[str | bytes] = (),
                     tag: str | bytes | None = None, tags: Sequence[str | bytes] = (), offsets: Sequence[int] = (),
-                    now: bool = False, dry_run: bool = False) -> ErasureResult:
+                    with_tags: Sequence[str | bytes] = (), now: bool = False, dry_run: bool = False) -> ErasureResult:
         """Removes the records with one of up to 10,000 keys, or tags, or offsets for good, and their dead letters.
 
+        `with_tags` narrows keys or tags to the records that also have each of these.
         `log` can also be a queue, a topic, a partition, or a prefix with `*`. The sweep of the bytes begins after 7 days, or with
         `now` at once. It erases what it may, and then raises ERASURE_INCOMPLETE if such records remain, or UNCONFIRMED if a
         server may still serve them. The error's `metadata["erasure"]` is the id for `await_erasure`.
@@ -72,7 +73,7 @@ class ErasureCalls:
         if keys and tags:
             raise ValueError("keys and tags cannot be combined. To erase the records that have either, make two erasures")
         return await self._erase(keys or tags, log=log, keys=terms_of("keys", keys), tags=terms_of("tags", tags), offsets=offsets,
-                                 now=now, dry_run=dry_run)
+                                 with_tags=terms_of("with_tags", with_tags), now=now, dry_run=dry_run)
 
     async def erase_deleted(self, *, now: bool = False) -> ErasureResult:
         """Orders a sweep of all that retention, truncation, compaction, queues and `delete_log` have removed."""

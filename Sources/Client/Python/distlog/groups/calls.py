@@ -29,6 +29,8 @@ class GroupOptions(TypedDict, total=False):
     """The most records that all workers together handle at a time: 1 to 1,024, by default 64. Fixed at creation."""
     by: Literal["key", "log"]
     """What stays in order. Fixed at creation."""
+    tag_filter: str | Sequence[str]
+    """The group gets only the records with this tag, or one of these. Fixed at creation; later members inherit it."""
     session: Seconds
     """A silent member loses its slots after this time; by default 10."""
     processing_limit: Seconds
@@ -203,6 +205,10 @@ def _settings(options: Mapping[str, Any]) -> dict[str, Any]:
             if value not in ("key", "log"):
                 raise ValueError(f'`by` is {value!r}, not "key" or "log"')
             config["by_log"] = value == "log"
+        elif name == "tag_filter":
+            config["tags"] = sorted({value} if isinstance(value, str) else set(value))
+            if not config["tags"] or not all(config["tags"]):
+                raise ValueError("`tag_filter` is empty, so it would select no record: to get all records, leave it out")
         elif name == "max_attempts" and value == 0:  # as in `GroupInfo.options` of a group without it
             config[name] = 0
         elif name != "dead_letter_log" and (value is None or value <= 0):  # to the servers, 0 means "unchanged"
@@ -226,7 +232,7 @@ def check_same(info: Any, config: Mapping[str, Any]) -> None:
             others.append(f"{name}={kept!r}")
     if others:
         raise DistlogError(StatusCode.ALREADY_EXISTS, "GROUP_EXISTS", f'the group "{info.name}" exists with '
-                           f"{', '.join(others)}: pass the same; `update_group` changes all but `slots` and `by`",
+                           f"{', '.join(others)}: pass the same; `update_group` changes all but `slots`, `by` and `tag_filter`",
                            {"group": info.name})
 
 
@@ -241,6 +247,8 @@ def _info(info: Any) -> GroupInfo:
     options = GroupOptions(slots=config.slots, by="log" if config.by_log else "key", session=config.session_ms / 1000,
                            processing_limit=config.processing_limit_ms / 1000, dead_letter_log=config.dead_letter_log,
                            max_attempts=config.max_attempts, retry=config.retry_ms / 1000)
+    if config.tags:
+        options["tag_filter"] = list(config.tags)
     slots = [copy_of(SlotInfo, slot.state, member_id=slot.member_id, log=slot.log, offset=slot.offset, error=slot.error,
                      redrive_position=slot.redrive_position, suspect=slot.suspect, rejected=slot.rejected,
                      retry_at_unix_nano=slot.retry_at_unix_nano,

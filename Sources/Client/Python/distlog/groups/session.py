@@ -27,7 +27,7 @@ _READ_WAIT, _POLL = 2.0, 0.1  # seconds
 _COMMIT_INTERVAL: float = 0.1  # seconds, for progress that nobody waits for, as in the Swift library
 _QUICK_TURN: float = 0.001  # seconds, as is the next; a longer turn gains too little from a lookahead
 _LOOKAHEAD_TIME: float = 0.02
-_REFUSED_OUTPUT = ("RECORD_TOO_LARGE", "MESSAGE_TOO_LARGE", "INVALID_ARGUMENT")
+_REFUSED_OUTPUT = ("RECORD_TOO_LARGE", "MESSAGE_TOO_LARGE", "INVALID_ARGUMENT", "CONFLICT")
 _LONG_WAIT_MS: int = 10_000
 _log = logging.getLogger("distlog")
 

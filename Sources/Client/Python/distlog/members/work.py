@@ -76,7 +76,8 @@ class Work(Record):
         """Adds outputs. They are stored in the commit that passes this record, or not at all. Does not wait.
 
         With a `partitioner`, `log` is a topic, and each record goes to the partition of its key.
-        `id`, `delay` and `at` are for a queue, as in `Client.produce`. An output may reuse the id of the job that it ends.
+        `id`, `delay` and `at` are as in `Client.produce`. In a queue, an output may reuse the id of the job that it ends.
+        An indexed log drops an output whose id it has already. If that record differs, this work fails instead.
         """
         if self._has_ended:
             if self._is_abandoned:  # a warning has said so, and an error would end a loop that can go on

@@ -37,9 +37,11 @@ class ReadOptions(TypedDict, total=False):
     """The `Batch.position` after which the read goes on. It notices a restore, and a new log of the same name."""
     on_gap: Callable[[Gap], object] | None
     """Called when the read goes on without records of a log. Without it or `on_lost`, a read that misses records fails."""
-    keys: Sequence[str | bytes]
+    keys: Sequence[str | bytes] | None
     """Reads only the records that have one of these keys, `key`, or one of the `tags`. A `Tail` counts only those."""
-    tags: Sequence[str | bytes]
+    tags: Sequence[str | bytes] | None
+    with_tags: Sequence[str | bytes]
+    """Reads only the records that also have each of these tags."""
     with_guard: bool
     """For `batches` of keys or tags in one log: each has the `guard` for the records up to its end."""
     linearizable: bool
@@ -82,12 +84,17 @@ class Read:
     all_partitions: bool = False
     keys: Sequence[str | bytes] | None = None
     tags: Sequence[str | bytes] | None = None
+    with_tags: Sequence[str | bytes] = ()
     with_guard: bool = False
 
     @property
     def is_of_several(self) -> bool:
         """Whether the read goes by positions, not by offsets."""
         return self.all_partitions or self.logs is not None
+
+    @property
+    def is_filtered(self) -> bool:
+        return bool(self.key or self.keys or self.tags or self.with_tags)
 
     def __post_init__(self) -> None:
         if not (self.stop in (None, "end") or isinstance(self.stop, (int, datetime.datetime))):
@@ -105,6 +112,7 @@ class Read:
         if self.keys is not None or self.tags is not None:
             self.keys, self.tags = (terms_of(name, () if terms is None else terms)
                                     for name, terms in (("keys", self.keys), ("tags", self.tags)))
+        self.with_tags = terms_of("with_tags", self.with_tags)
         if self.key in ("", b"") or self.keys == self.tags == [] and self.key is None:
             raise ValueError("the filter is empty, so it would select no record: to read all records, leave it out")
         self.name = self.cluster.log(self.log)
@@ -112,6 +120,7 @@ class Read:
         self._resumed: dict[str, Any] = {}  # where partition 0 goes on, after its topic has grown
         if self._saved and self.all_partitions:
             self._resume_topic(self._saved)
+        self._reported: int = self.start if isinstance(self.start, int) else 0  # how far the reader knows that it has come
         self.has_loss: bool = False  # whether the cursor at `start` has lost records
         self._check_source()
 
@@ -144,8 +153,8 @@ class Read:
                 raise ValueError('a read of `all_partitions` does not start at an offset, and stops at "end" or never')
         elif self.logs is None:
             return
-        elif self.log is not None or self.log_id or self.cursor or self.key or self.keys or self.tags:
-            raise ValueError("`logs` cannot be combined with `log`, `log_id`, `cursor`, `key`, `keys` or `tags`")
+        elif self.log is not None or self.log_id or self.cursor or self.is_filtered:
+            raise ValueError("`logs` cannot be combined with `log`, `log_id`, `cursor`, `key`, `keys`, `tags` or `with_tags`")
         elif isinstance(self.start, (int, Tail)) or self.stop not in (None, "end"):
             raise ValueError('a read of `logs` starts at "earliest", "latest", a time or `position`, and stops at "end" or never')
 
@@ -183,7 +192,7 @@ class Read:
         """The first request. For one log it has offsets, since "latest" would mean another record after an outage."""
         key: bytes = b"" if self.key is None else bytes_of(self.key)
         request = _ConsumeRequest(max_records=self.max_records, max_bytes=self.max_bytes, key_filter=key,
-                                  keys=self.keys, tags=self.tags, with_guard=self.with_guard,
+                                  keys=self.keys, tags=self.tags, with_tags=self.with_tags, with_guard=self.with_guard,
                                   heartbeat_ms=500, on_truncated=int(self.on_lost != "fail"), consistency=int(self.linearizable))
         if self.is_of_several:
             source: dict[str, Any] = ({"log": self.name, "whole_topic": True} if self.logs is None
@@ -196,7 +205,7 @@ class Read:
                 consistency=int(self.linearizable or bool(self.stop) or not self.position), **source))
             return request
         request.log, request.log_id = self.name, self.log_id
-        if isinstance(self.start, Tail) and self.start.records and (self.key or request.keys or request.tags):
+        if isinstance(self.start, Tail) and self.start.records and self.is_filtered:
             # The search may be long, so the stream makes it. With `keys` or `tags`, that sends signs of life meanwhile.
             request.log_id = (await locate(self.cluster, self.name, "earliest", self.log_id)).log_id
             request.MergeFrom(_ConsumeRequest(consistency=1, **start_fields(self.start)))
@@ -230,8 +239,10 @@ class Read:
         """Reports the losses in a response, and returns its records. None if it has neither records nor a new position."""
         log = response.log if self.is_of_several else self.name
         report_losses(response, log, self.on_lost, self.on_gap)
-        if not response.records and response.position == self.position:
+        has_passed_others: bool = self.is_filtered and not self.is_of_several and response.next_offset > self._reported
+        if not (response.records or has_passed_others) and response.position == self.position:
             return None
+        self._reported = response.next_offset
         batch = Batch(record_of(record, log) for record in response.records)
         batch.log, batch.log_id = log, response.log_id
         batch.next_offset, batch.end_offset = response.next_offset, response.end_offset
@@ -251,7 +262,8 @@ def start_fields(start: Start) -> dict[str, Any]:
     if isinstance(start, datetime.datetime):
         return {"start": "START_TIMESTAMP", "start_timestamp_unix_nano": nanoseconds(start)}
     if start not in ("earliest", "latest"):
-        raise ValueError(f'start is {start!r}, not an offset, a time, a Tail, "earliest" or "latest"')
+        raise ValueError(f'start is {start!r}, not an offset, a time, a Tail, "earliest" or "latest"; '
+                         "a history also starts at a Guard, which `Guard.from_text` makes of its text")
     return {"start": "START_EARLIEST" if start == "earliest" else "START_NEXT"}
 
 

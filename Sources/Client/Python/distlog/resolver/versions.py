@@ -20,7 +20,13 @@ FLOOR: int = 11  # a cluster of this level has no server before 2.0
 PROBE: str = "/log.v1.Logs/ListErasures"
 # Only what users ask for belongs here. A field that the library sets by itself must be harmless to ignore.
 # The values are what users call the fields. The batches of a ProduceStream are not checked.
-NEW_FIELDS: dict[str, str] = {"log.v1.ListErasuresRequest.finished": "a list of finished erasures"}
+NEW_FIELDS: dict[str, str] = {
+    "log.v1.ListErasuresRequest.finished": "a list of finished erasures",
+    "log.v1.ConsumeRequest.with_tags": "`with_tags`",
+    "log.v1.ConsumeRequest.after": "a history that starts at a guard",
+    "log.v1.EraseRequest.with_tags": "`with_tags`",
+    "log.v1.GroupConfig.tags": "a group with `tag_filter`",
+}
 
 
 def new_field(message: Any) -> str | None:
