@@ -42,6 +42,8 @@ package enum Feature: CaseIterable, Sendable {
   case smallKeyIndex
   /// A wrong clock shows in schedules first, which hides its effect on jobs.
   case schedules
+  /// Followers of keys and tags, and groups with a tag filter, read the log of guarded writes.
+  case filteredReaders
 
   /// How many of a hundred such runs have the feature, and the count of a verdict that shows it at work.
   func row(_ run: Draws) -> (percent: Int, count: String) {
@@ -70,6 +72,7 @@ package enum Feature: CaseIterable, Sendable {
     case .packsByAge: (share(67, if: mayPack), "packing runs with an age")
     case .busyLogs:
       (share(50, if: run.has(.packs) && profile != .holds), "large appends to named logs")
+    case .filteredReaders: (share(50, if: isPlain && profile == .guards), "filtered records")
     case .users: (share(75, if: isPlain), "changes of users")
     case .waivers: (share(75, if: isPlain), "waived notices")
     case .earlyAnswers:

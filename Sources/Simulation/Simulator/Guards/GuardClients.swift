@@ -32,8 +32,11 @@ final class GuardClients {
   var counts: [String: Int] = [:]
   /// For each write, the number of its attempts that were not refused.
   private var unrefused: [Int: Int] = [:]
+  /// By server.
+  private var filtered: [Int: FilteredReaders] = [:]
+  private let draws: Draws
 
-  init(_ draws: Draws) { writers = GuardWriters(draws) }
+  init(_ draws: Draws) { (writers, self.draws) = (GuardWriters(draws), draws) }
 
   /// Checks the new entries and answers. Returns the attempts whose server searches again.
   func check(_ oracle: Oracle, in history: UInt64) throws -> [GuardedWrite.Attempt] {
@@ -76,6 +79,7 @@ final class GuardClients {
     defer { for _ in 0..<indexes.takeRebuilds() { count("indexRebuilt") } }
     if indexes.isFull { count("indexDiskFull") }
     if writers.random.oneIn(4) { try readHistory(on: server) }
+    if draws.has(.filteredReaders) { try readFiltered(on: server, node) }
 
     let write: GuardedWrite = earlier?.write ?? writers.nextWrite(to: log, in: state, model)
     let (batch, attempt): (AppendBatch, GuardedWrite.Attempt) = (
@@ -118,6 +122,23 @@ final class GuardClients {
       }
     }
     throw Breach("a search does not end")
+  }
+
+  private func readFiltered(on server: Server, _ node: Int) throws {
+    let (entry, incarnation): (UInt64, Int) = (
+      server.state.position.index, server.process.incarnation
+    )
+    let log: AppliedLog = AppliedLog(
+      server.log, history: server.state.histories.current, entry: entry)
+    if filtered[node]?.log != log.id || filtered[node]?.incarnation != incarnation {
+      filtered[node] = FilteredReaders(of: log, incarnation: incarnation, seed: draws.seed ^ entry)
+    }
+    // After an error of the disk, the step may have been seen in part.
+    guard let readers = filtered.removeValue(forKey: node) else { return }
+    counts["filtered records", default: 0] += try readers.step(in: log, asOf: entry, model) {
+      _ = try $0.step(in: log, server.process.indexes, server.reader, reach: .bucket)
+    }
+    filtered[node] = readers
   }
 
   private func readHistory(on server: Server) throws {

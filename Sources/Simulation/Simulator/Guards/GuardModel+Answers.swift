@@ -8,11 +8,12 @@ extension GuardModel {
   /// - Parameter entry: the last one that the server has applied.
   func check(
     _ found: [TermSearch.Match], of terms: [RecordTerm], in offsets: Range<UInt64>, of log: UInt64,
-    asOf entry: UInt64
+    asOf entry: UInt64, with required: [RecordTerm] = []
   ) throws {
     let stored: ArraySlice<Stored> = self[log, offsets]
     var rest: ArraySlice<TermSearch.Match> = found[...]
     for (offset, each) in zip(stored.indices, stored) where each.has(terms) && entry < each.goneBy {
+      guard required.allSatisfy(each.terms.contains) else { continue }
       guard let match = rest.first, match.offset == offset else {
         if each.isKept { throw Breach("a history lacks offset \(offset) of log \(log)") }
         continue

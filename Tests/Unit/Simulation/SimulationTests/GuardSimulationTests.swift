@@ -31,6 +31,13 @@ import Testing
   }
 
   @Test(.inSimulatorBuild)
+  func `followers and filtered groups get what a full scan finds`() {
+    let run: Simulation.Options = .init(
+      .guards, under: .crash, with: .filteredReaders, seed: 1, seconds: 10)
+    expect(["filtered records"], in: [run])
+  }
+
+  @Test(.inSimulatorBuild)
   func `holds end on full disks, and a leader refuses what needs a full follower`() {
     expect(
       ["holdEnded", "removalRefused", "deletionRefused"],
