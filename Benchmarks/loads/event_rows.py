@@ -15,6 +15,7 @@ from collections.abc import Callable, Iterator
 from unittest import mock
 
 import erasure_rows
+import event_readers
 import event_scale
 from event_stores import (
     NO_PACKS, WRITERS, Distlog, Event, Store, Unguarded, await_packs, entity, event_value, history_cost, jetstream, medians,
@@ -118,7 +119,7 @@ async def pipelined(options: argparse.Namespace, events: list[Event]) -> None:
 
 
 async def main() -> None:
-    rows: list[str] = ["segments", "packs", "appends", "pipelined", "failover", "erasures"]
+    rows: list[str] = ["segments", "packs", "appends", "pipelined", "followers", "tags", "failover", "erasures"]
     parser: argparse.ArgumentParser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rows", nargs="+", choices=[*rows, "scale"], default=rows, help="scale needs 10 GB of disk")
     parser.add_argument("--peers", nargs="*", choices=PEERS, default=list(PEERS))
@@ -142,6 +143,10 @@ async def main() -> None:
         await entities(options, keys, events)
     if "pipelined" in options.rows:
         await pipelined(options, events)
+    if "followers" in options.rows:
+        await event_readers.followers(options)
+    if "tags" in options.rows:
+        await event_readers.tags(options, events)
     if "failover" in options.rows:
         event_scale.failover(options)
     if "erasures" in options.rows:
