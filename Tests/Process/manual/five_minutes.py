@@ -79,7 +79,7 @@ def the_page_about_events_prints_what_it_shows(folder):
             if step.output:
                 step.compare(printed, {"figures": ".*"})
         terminal.run(python_block("docs/events.md", "client = distlog.Client()"))
-        equal(terminal.run("distlog-client cat accounts --tag-filter vip 2> /dev/null"), "opened\nevent 3\n")
+        equal(terminal.run("distlog-client cat accounts --key-filter alice --with-tag deposit 2> /dev/null"), "deposited 50\n")
 
 
 @check

@@ -4,56 +4,19 @@
 # long:
 
 import contextlib
-import glob
 import itertools
 import os
-import pathlib
-import shutil
 import signal
-import subprocess
 import sys
-import tempfile
-from collections.abc import Iterator
 
-from harness import checks, loading, servers
+from harness import checks, servers
 from harness.checks import equal, true, within
 from harness.clients.pythonlibrary import connect, values
-from harness.operations import sites
+from harness.operations import postgresql, sites
 from harness.workers.examplejobs import EXAMPLES, LIBRARY, running
 
-DRIVER = "psycopg[binary]>=3.2,<4"
 ROWS = 1500  # more than one pass of the example moves
 check = checks.Checks()
-
-
-def programs() -> pathlib.Path:
-    """Debian keeps them out of the PATH."""
-    path = os.pathsep.join([os.environ["PATH"], *glob.glob("/usr/lib/postgresql/*/bin")])
-    found = subprocess.run([servers.REPOSITORY / "scripts/test/conda-program.sh", "initdb", "postgresql=17"], check=True,
-                           env=os.environ | {"PATH": path}, stdout=subprocess.PIPE, text=True)
-    return pathlib.Path(found.stdout.strip()).resolve().parent
-
-
-@contextlib.contextmanager
-def postgres() -> Iterator[str]:
-    """A server that listens only on a socket in its folder. Returns its connection string."""
-    folder = programs()
-    # It refuses to run as root. With this capability, `nobody` can reach the programs in a checkout under /root.
-    user = ["setpriv", "--reuid", "nobody", "--regid", "nogroup", "--clear-groups", "--inh-caps", "+dac_read_search",
-            "--ambient-caps", "+dac_read_search"] if os.geteuid() == 0 else []
-    with tempfile.TemporaryDirectory(prefix="distlog-") as data:
-        if user:
-            shutil.chown(data, "nobody")
-        subprocess.run([*user, folder / "initdb", "--no-sync", "--auth", "trust", "--username", "tests", data], cwd=data,
-                       env={"PATH": os.environ["PATH"]}, check=True, stdout=subprocess.DEVNULL)
-        with subprocess.Popen([*user, folder / "postgres", "-D", data, "-k", data, "-h", ""], cwd=data,
-                              env={"PATH": os.environ["PATH"]}) as server:
-            try:
-                within(20, lambda: subprocess.run([folder / "pg_isready", "-q", "-h", data, "-U", "tests", "-d", "postgres"])
-                       .returncode == 0, "PostgreSQL is ready")
-                yield f"host={data} user=tests dbname=postgres"
-            finally:
-                server.send_signal(signal.SIGINT)
 
 
 class Shop:
@@ -191,10 +154,8 @@ def an_existing_queue_gets_a_longer_id_window_but_no_shorter_one(shop):
 
 def main() -> int:
     checks.give_up_after(300)
-    with postgres() as address, servers.Workspace() as workspace:
-        packages = workspace.path / "packages"
-        subprocess.run([sys.executable, "-m", "pip", "install", "--quiet", "--target", packages, DRIVER], check=True)
-        loading.add(packages)
+    with postgresql.server() as address, servers.Workspace() as workspace:
+        packages = postgresql.add_driver(workspace)
         server = sites.Site(workspace).start()
         return check.run_apart(lambda: Shop(server, address, packages), only=sys.argv[1:])
 
