@@ -4,7 +4,10 @@ import argparse
 import contextlib
 import itertools
 import random
-from collections.abc import Iterator
+import resource
+import socket
+import ssl
+from collections.abc import Callable, Iterator
 
 from event_stores import NO_PACKS, Event, chunks, entity, event_value, medians, pipeline, show
 from harness import checks, clusters
@@ -18,42 +21,53 @@ STREAMS: int = 100  # on one connection
 RARE_EVENTS: int = 10
 
 
-@contextlib.contextmanager
-def following(cluster: clusters.Cluster, kind: str) -> Iterator[None]:
-    """Followers of keys that nobody writes. They speak HTTP/2, since a connection for each would exceed usual limits."""
-    server: clusters.Node = cluster.leader()
-    address: str = server.address if kind == "gRPC" else f"127.0.0.1:{server.http_port}"
-    with contextlib.ExitStack() as stack:
-        for first in range(0, FOLLOWERS if kind else 0, STREAMS):
-            connection: rawgrpc.Connection = stack.enter_context(rawgrpc.Connection(address, cluster.root))
-            for key in map(entity, range(first, first + STREAMS)):
-                if kind == "gRPC":
-                    request: pb.ConsumeRequest = pb.ConsumeRequest(
-                        log="followed", keys=[key.encode()], start=pb.START_NEXT, max_records=100)
-                    connection.start("/log.v1.Log/ConsumeStream", request.SerializeToString())
-                else:
-                    connection.open(f"/v1/stream/followed?view=records&live=sse&offset=now&key={key}", method="GET", end=True)
-            connection.settle()
-            checks.true(not any(reply.ended for reply in connection.replies.values()), "all followers wait")
-        await_rest(cluster, 1)
-        yield
+def follow_over_grpc(cluster: clusters.Cluster, stack: contextlib.ExitStack) -> None:
+    for first in range(0, FOLLOWERS, STREAMS):
+        connection: rawgrpc.Connection = stack.enter_context(rawgrpc.Connection(cluster.leader().address, cluster.root))
+        for key in map(entity, range(first, first + STREAMS)):
+            request: pb.ConsumeRequest = pb.ConsumeRequest(
+                log="followed", keys=[key.encode()], start=pb.START_NEXT, max_records=100)
+            connection.start("/log.v1.Log/ConsumeStream", request.SerializeToString())
+        connection.settle()
+        checks.true(not any(reply.ended for reply in connection.replies.values()), "all followers wait")
+
+
+def follow_events(cluster: clusters.Cluster, stack: contextlib.ExitStack, port: int, count: int) -> None:
+    context: ssl.SSLContext = rawgrpc.tls_context(cluster.root, alpn=())
+    for key in map(entity, range(count)):
+        connection: ssl.SSLSocket = stack.enter_context(
+            context.wrap_socket(socket.create_connection(("127.0.0.1", port), checks.HANG), server_hostname="localhost"))
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        connection.sendall(f"GET /v1/stream/followed?view=records&live=sse&offset=now&key={key} HTTP/1.1\r\n"
+                           "Host: localhost\r\n\r\n".encode())
+        checks.equal(connection.recv(12), b"HTTP/1.1 200")
 
 
 async def followers(options: argparse.Namespace) -> None:
-    async def cost(kind: str) -> float:
-        with following(cluster, kind):
+    """The followers' keys are never written."""
+    async def cost(follow: Callable[[contextlib.ExitStack], None]) -> float:
+        with contextlib.ExitStack() as stack:
+            follow(stack)
+            await_rest(cluster, 1)
             before: float = server.cpu_seconds()
             for _ in range(options.calls):
                 client.log.Produce(pb.ProduceRequest(log="followed", record={"key": b"written", "value": event_value(chance)}))
             return (server.cpu_seconds() - before) / options.calls * 1e6
     chance: random.Random = random.Random(1)
-    with started(options.folder, NO_PACKS, count=1) as cluster:
+    files: int = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (files, files))
+    # HTTP may use a quarter of a server's files.
+    events, port = min(FOLLOWERS, files // 4 - 100), clusters.free_ports(1)[0]
+    flags: list[str] = [*NO_PACKS, "--listen-http", f"127.0.0.1:{port}", "--limits-http-connections", str(events + 100)]
+    with started(options.folder, flags, count=1) as cluster:
         server: clusters.Node = cluster.leader()
         client: Client = Client(server)
         client.create("followed", index=pb.TOGGLE_ON)
-        title: str = f"a write beside {FOLLOWERS:,} followers of other keys"
-        figures: dict[str, float] = await medians(title, options.rounds, {"gRPC": "gRPC", "SSE": "SSE", "none": ""}, cost)
-    for kind in "gRPC", "SSE":
+        title: str = "a write beside followers of other keys"
+        loads: dict[str, object] = {f"{FOLLOWERS:,} over gRPC": lambda stack: follow_over_grpc(cluster, stack),
+                                    f"{events:,} of events": lambda stack: follow_events(cluster, stack, port, events)}
+        figures: dict[str, float] = await medians(title, options.rounds, loads | {"none": lambda _: None}, cost)
+    for kind in loads:
         show(title, {kind: figures[kind], "none": figures["none"]}, "none", 1.5)
 
 
