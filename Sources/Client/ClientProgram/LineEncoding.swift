@@ -7,7 +7,8 @@ internal import LogAPI
 /// `--encoding` decides if it is given. Otherwise two forms meet: HTTP's has text, and that of `consume` and protobuf has base64.
 /// A word such as "paid" is valid base64 only by chance. So a line is in base64 if `consume` has printed it, or if the first
 /// string of each field (key, value, headers) is one that nobody writes as text. The lines of a run are text once one of them
-/// cannot be base64, or has a member of HTTP's form. A line that fits both forms before that is refused.
+/// cannot be base64, or has a member of HTTP's form. A line that fits both forms before that is refused, as is one with an
+/// id or tags whose strings all look like base64.
 package final class LineEncoding {
   package enum Name: String, CaseIterable, Sendable {
     case text

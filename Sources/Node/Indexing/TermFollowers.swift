@@ -67,7 +67,7 @@ package final class TermFollowers {
 
   /// - Parameter end: where the source ends now. The follower searches the records before it by itself.
   package func add(_ terms: TermSet, end: UInt64) -> Follower {
-    let follower: Follower = Follower(terms, unread: 0..<max(end, checked))
+    let follower = Follower(terms, unread: 0..<max(end, checked))
     all[ObjectIdentifier(follower)] = follower
     // Followers that share a term, and differ in a required tag, must not all be compared with each record that has that term.
     func crowd(_ hashes: [UInt32]) -> Int {

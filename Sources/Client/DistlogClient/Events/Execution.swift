@@ -51,7 +51,7 @@ extension DistlogClient {
       // An earlier run may have events before the snapshot, or without the required tags. Finding them takes the whole history.
       func unseenRun() async throws(DistlogError) -> Execution? {
         guard isNamed, after != nil || !withTags.isEmpty else { return nil }
-        var whole: ConsumeOptions = ConsumeOptions(log: log)
+        var whole = ConsumeOptions(log: log)
         (whole.keys, whole.tags) = (history.guard.keys, history.guard.tags)
         return Execution(of: id, in: try await self.history(whole))
       }

@@ -32,7 +32,7 @@ package final class BucketFeature: ServerFeature {
   }
 
   package func metrics(of core: LogServiceCore) async -> String {
-    var text: MetricsText = MetricsText()
+    var text = MetricsText()
     await runner.bucketRunner?.writeMetrics(to: &text)
     return text.text
   }

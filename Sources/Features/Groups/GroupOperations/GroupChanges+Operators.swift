@@ -33,7 +33,7 @@ extension GroupChanges {
     let outcome: GroupOutcome = try await define(
       config, nil, existing: existing(), writesLetters: false
     ) {
-      var update: GroupUpdate = GroupUpdate($0)
+      var update = GroupUpdate($0)
       update.definition.settings.wasSet = hasSettings && core.recordsUpdates
       update.clearsMaxAttempts = request.clearMaxAttempts
       update.clearsDeadLetterLog = request.clearDeadLetterLog
@@ -107,8 +107,8 @@ extension GroupChanges {
     let group = try await existing()
     let rights = try caller.require(needs(toMove: group.source), in: name)
     let start: SourceStart = try await SourceStart(request.start, in: group.source, self)
-    var search: ReplaySearch = ReplaySearch(from: start, self)
-    let outdated: OperationError = OperationError(GroupRefusal.newLetters, of: name)
+    var search = ReplaySearch(from: start, self)
+    let outdated = OperationError(GroupRefusal.newLetters, of: name)
     for _ in 0..<Self.maxResetTries {
       let replayed: ReplayedLetters = try await search.letters(
         of: core.runner.logs.groups[name] ?? group)

@@ -15,7 +15,7 @@ package final class TransactionFeature: ServerFeature {
 
   package func metrics(of core: LogServiceCore) -> String {
     let runner: any ReplicaAccess = core.runner
-    var text: MetricsText = MetricsText()
+    var text = MetricsText()
     let all: [Transaction] = runner.logs.named.transactions.open.sorted {
       $0.head.started < $1.head.started
     }

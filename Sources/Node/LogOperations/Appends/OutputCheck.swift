@@ -8,7 +8,7 @@ package import Replication
 package struct OutputCheck: Sendable {
   private typealias Step = Result<(OutputSearch, VerdictSearch.Progress), CommitLogError>
 
-  /// After this time without a verdict that holds, the worker is told to repeat its request.
+  /// If the search for the ids has no current result after this time, the worker is told to repeat its request.
   private static let maxWait: Duration = .seconds(10)
   private static let transactionPause: Duration = .milliseconds(20)
 

@@ -20,7 +20,7 @@ extension Guard {
   package func terms(matching named: TermSet, with required: [[UInt8]]) throws(OperationError)
     -> TermSet
   {
-    let wider: TermSet = try TermSet(keys: keys, tags: tags)
+    let wider = try TermSet(keys: keys, tags: tags)
     guard !wider.isEmpty else {
       throw .invalid("after", "a read goes on only after the guard of a history, not a bare offset")
     }

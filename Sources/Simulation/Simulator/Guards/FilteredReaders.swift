@@ -44,7 +44,7 @@ final class FilteredReaders {
   {
     let end: UInt64 = log.offsets.upperBound
     if readers.count < Self.mostReaders || random.oneIn(50) { replaceReader(before: end) }
-    var all: TermSearch = TermSearch(TermSet(), in: min(followers.checked, end)..<end)
+    var all = TermSearch(TermSet(), in: min(followers.checked, end)..<end)
     all.maxRecords = 1 + random.below(60)
     try search(&all)
     for match in all.takeMatches() {
@@ -67,7 +67,7 @@ final class FilteredReaders {
       let first: UInt64 = followers.skip(follower, from: reader.position)
       offsets = first..<max(first, min(end, follower.unread?.upperBound ?? first))
     }
-    var own: TermSearch = TermSearch(reader.filter, in: offsets)
+    var own = TermSearch(reader.filter, in: offsets)
     own.maxBytes = 1 + random.below(2000)
     try search(&own)
     let found: [TermSearch.Match] = own.takeMatches()

@@ -183,7 +183,7 @@ extension HTTPRequest {
         return bytes
       }
     }
-    let named: TermSet = try TermSet(keys: all("key"), tags: all("tag"))
+    let named = try TermSet(keys: all("key"), tags: all("tag"))
     guard let after else { return try named.narrowed(checking: all("withTag")) }
     return try after.terms(matching: named, with: all("withTag"))
   }
